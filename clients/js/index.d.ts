@@ -258,6 +258,8 @@ export interface Circuit {
   check_inputs?: string;
   /** False if no task of the circuit keeps its inputs. */
   keep_inputs?: boolean;
+  /** True if proofs merge equal values. */
+  merge_equal_values?: boolean;
   /** Whether the leader computes the outputs. If false, they rest on trust in the worker. */
   outputs_checked?: boolean;
   /** What users should know about the circuit or its key. */

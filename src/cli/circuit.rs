@@ -119,6 +119,10 @@ struct AddArgs {
     /// later; with --name and no files, only this changes
     #[arg(long, value_name = "BOOL")]
     keep_inputs: Option<bool>,
+    /// With `true`, proofs are faster if many wires have equal values, and their duration reveals
+    /// how many; with --name and no files, only this changes
+    #[arg(long, value_name = "BOOL")]
+    merge_equal_values: Option<bool>,
     /// Has no effect, because this command asks no question
     #[arg(long = "yes", short = 'y', hide = true)]
     _yes: bool,
@@ -284,7 +288,9 @@ pub(super) fn run(args: CircuitArgs) -> Result<Verdict, Failure> {
 fn add(args: &AddArgs) -> Result<Verdict, Failure> {
     let named = [&args.r1cs, &args.wasm, &args.sym, &args.zkey, &args.ptau].map(Clone::clone);
     let has_files = !args.paths.is_empty() || named.iter().any(Option::is_some);
-    let has_choice = args.check_inputs.is_some() || args.keep_inputs.is_some();
+    let has_choice = args.check_inputs.is_some()
+        || args.keep_inputs.is_some()
+        || args.merge_equal_values.is_some();
     if let Some(name) = args.name.as_ref().filter(|_| !has_files && has_choice) {
         let files = CircuitFiles(named);
         return args.service.at_leader(|client| add_files(args, name, &files, None, client));
@@ -333,6 +339,7 @@ fn add_files(
         inputs: (!args.inputs.is_empty()).then(|| inputs.collect()),
         check_inputs: args.check_inputs.clone(),
         keep_inputs: args.keep_inputs,
+        merge_equal_values: args.merge_equal_values,
     };
     if let Some(replaced) = replaced {
         replaced.warn_before(body.zkey.as_deref());
@@ -414,6 +421,9 @@ fn describe(circuit: CircuitDocument) -> String {
     }
     if circuit.keep_inputs == Some(false) {
         lines.push("  the inputs of its tasks are not kept".to_owned());
+    }
+    if circuit.merge_equal_values {
+        lines.push("  its proofs merge equal values".to_owned());
     }
     lines.extend(preparation.map(|text| format!("  {text}")));
     lines.extend(circuit.warnings.iter().map(|warning| format!("  warning: {warning}")));

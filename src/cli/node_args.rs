@@ -37,6 +37,7 @@ impl LoadArgs {
             CA_VARIABLE,
             zkpnet_prover::environment::ALLOW_TEST_KEY,
             zkpnet_prover::environment::STRICT_INPUTS,
+            zkpnet_prover::environment::MERGE_EQUAL_VALUES,
             zkpnet_prover::environment::KEY_CACHE_MIB,
             zkpnet_prover::environment::GENERATOR_CACHE,
             zkpnet_prover::environment::NO_CACHE,

@@ -70,6 +70,13 @@ impl Ledger {
         !self.has_circuit_field(id, &CircuitField::KeepInputs(false))
     }
 
+    /// Whether the owner lets proofs merge the equal values of their witnesses.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn merges_equal_values(&self, id: &CircuitId) -> bool {
+        self.has_circuit_field(id, &CircuitField::MergeEqualValues(true))
+    }
+
     /// Whether this is a new tag of a name whose inputs are not kept under another tag.
     #[doc(hidden)]
     #[must_use]

@@ -86,6 +86,8 @@ pub enum CircuitField {
     Extended,
     /// The owner's choice. With `false`, all new tasks get [`TaskField::InputsNotKept`].
     KeepInputs(bool),
+    /// The owner's choice. With `true`, a proof's duration may reveal how many wires are equal.
+    MergeEqualValues(bool),
 }
 
 /// How far the leader checked a task's inputs before it accepted the task.

@@ -13,6 +13,8 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 use zkpnet_circom::Curve;
+use zkpnet_groth16::circom::Prover;
+pub use zkpnet_groth16::circom::Shortcuts;
 use zkpnet_prover::{Circuit, Loader, TestKeys};
 use zkpnet_witness::{CodeCache, Limits};
 
@@ -197,13 +199,13 @@ impl LoadedCircuit {
         }
     }
 
-    /// After how many proofs the key is worth its tables. Making those of a `.zkey` costs about as
-    /// much as they save in so many. The built-in circuits are few, and their keys stay loaded.
+    /// After how many proofs the key is worth its tables. The built-in circuits are few, and their
+    /// keys stay loaded.
     #[doc(hidden)]
     pub const fn proofs_before_tables(&self) -> u64 {
         match self {
             Self::Bellman(_) => 0,
-            Self::Zkey(_) | Self::External(_) => 32,
+            Self::Zkey(_) | Self::External(_) => Prover::PROOFS_BEFORE_TABLES,
         }
     }
 
@@ -251,7 +253,7 @@ impl LoadedCircuit {
         input: &CircuitInput,
         large: Option<&[u8]>,
         programs: Programs<'_>,
-        within: &MemoryBound,
+        (within, shortcuts): (&MemoryBound, Shortcuts),
         stop: &Stop,
         clock: &(dyn Fn() -> Duration + Sync),
     ) -> Result<(Proof, PhaseTimes), ProofError> {
@@ -267,7 +269,7 @@ impl LoadedCircuit {
             }
             Self::Zkey(prover) => {
                 let (witness, took) = witness_of(prover.calculator())?;
-                let made = prover.prove_within(&witness, within, stop, clock)?;
+                let made = prover.prove_within(&witness, within, shortcuts, stop, clock)?;
                 (
                     [made.as_bytes(), made.public_signals().as_flattened()].concat(),
                     made.times(),

@@ -2,13 +2,13 @@
 
 use std::path::Path;
 use std::time::Duration;
-use zkpnet_groth16::circom::{PointChecks, Verifier};
+use zkpnet_groth16::circom::{PointChecks, Shortcuts, Verifier};
 use zkpnet_groth16::{MemoryBound, PhaseTimes, Stop};
 use zkpnet_prover::files::{CircuitPaths, FileRefused};
-use zkpnet_prover::{Circuit, Description, Loader, ProveError};
+use zkpnet_prover::{Circuit, Description, LoadError, Loader, ProveError};
 
 /// A circuit with its key. New programs use [`Circuit`], which builds without the service.
-pub struct CircomProver(Circuit);
+pub struct CircomProver(Circuit, Verifier);
 
 /// A proof with its public signals.
 #[expect(clippy::exhaustive_structs)]
@@ -23,7 +23,10 @@ pub struct CircomProof {
 impl CircomProver {
     pub fn load(paths: CircuitPaths, key: &Path, checks: PointChecks) -> Result<Self, FileRefused> {
         let loader = Loader::new(key).test_keys(zkpnet_prover::TestKeys::Refuse);
-        Ok(Self(loader.sources(paths.into()).point_checks(checks).load()?))
+        let circuit = loader.sources(paths.into()).point_checks(checks).load()?;
+        // A `const fn` cannot reach the circuit's own verifier.
+        let copy = Verifier::from_bytes(circuit.verifier().curve(), circuit.verifier().as_bytes());
+        Ok(Self(circuit, copy.map_err(|error| LoadError::new("zkey", error.to_string()))?))
     }
 
     pub const fn description(&self) -> &Description {
@@ -31,7 +34,7 @@ impl CircomProver {
     }
 
     pub const fn verifier(&self) -> &Verifier {
-        self.0.verifier()
+        &self.1
     }
 
     /// The memory that the circuit and its key take.
@@ -54,7 +57,8 @@ impl CircomProver {
         let began = clock();
         let witness = self.0.witness(inputs)?;
         let synthesis = clock().saturating_sub(began);
-        let made = self.0.prove_within(&witness, &MemoryBound::ANY, stop, clock)?;
+        let made =
+            self.0.prove_within(&witness, &MemoryBound::ANY, Shortcuts::default(), stop, clock)?;
         let (proof, signals) = (made.as_bytes().to_vec(), made.public_signals().to_vec());
         Ok(CircomProof { proof, signals, times: PhaseTimes { synthesis, ..made.times() } })
     }

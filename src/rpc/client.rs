@@ -428,10 +428,12 @@ impl Shared {
                 message = orders.message() => message,
                 _ = left.wait_for(|left| *left) => break,
             };
+            let shortcuts =
+                message.iter().flatten().next().map(wire::shortcuts).unwrap_or_default();
             match message.map(|message| message.map(wire::order)) {
                 Ok(Some(Ok(Some(Order::Reregister)))) | Ok(None) => break,
                 Ok(Some(Ok(Some(order)))) => {
-                    if let Err(error) = link.push(order) {
+                    if let Err(error) = link.push_with(order, shortcuts) {
                         // The worker's heartbeats will not mention this lease, so the coordinator
                         // gives the task to another worker.
                         log::warn!(%error, "an order could not be accepted");

@@ -31,6 +31,7 @@ use zkpnet_actors::worker_registry::{
 use zkpnet_base::log;
 use zkpnet_base::tls::{ClusterToken, TlsMaterial};
 use zkpnet_ledger::{CircuitId, Incarnation, Rejection};
+use zkpnet_proof::circuit::Shortcuts;
 use zkpnet_store::KeyStore;
 
 /// How many orders may wait for one worker beyond its capacity. They are revocations.
@@ -166,7 +167,11 @@ struct Outgoing(mpsc::Sender<Result<proto::Order, Status>>);
 
 impl OrderSink for Outgoing {
     fn push(&self, order: Order) -> Result<(), AskError> {
-        self.0.try_send(Ok(wire::order_message(order))).map_err(|error| match error {
+        self.push_with(order, Shortcuts::default())
+    }
+
+    fn push_with(&self, order: Order, shortcuts: Shortcuts) -> Result<(), AskError> {
+        self.0.try_send(Ok(wire::order_message(order, shortcuts))).map_err(|error| match error {
             mpsc::error::TrySendError::Full(_) => AskError::Full("the worker's stream"),
             mpsc::error::TrySendError::Closed(_) => AskError::Stopped("the worker's stream"),
         })

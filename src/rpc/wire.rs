@@ -18,7 +18,7 @@ use zkpnet_ledger::{
     Attempt, CircuitId, Digest, FailureCause, FailureKind, Incarnation, PUBLIC_SIGNALS_CEILING,
     RulesVersion, TaskId, WorkerId,
 };
-use zkpnet_proof::circuit::NamedFiles;
+use zkpnet_proof::circuit::{NamedFiles, Shortcuts};
 use zkpnet_proof::{Bytes32, CircuitInput, Digest32, MerkleWitness, UserInput};
 
 /// Generated from `proto/`. CONTRIBUTING.md has the command.
@@ -347,13 +347,13 @@ const fn failure_kind_message(kind: FailureKind) -> proto::FailureKind {
     }
 }
 
-pub(super) fn order_message(order: Order) -> proto::Order {
+pub(super) fn order_message(order: Order, shortcuts: Shortcuts) -> proto::Order {
     use proto::order::Order as Said;
     let order = match order {
-        Order::Assign(assignment) => Said::Assign(assignment_message(&assignment)),
+        Order::Assign(assignment) => Said::Assign(assignment_message(&assignment, shortcuts)),
         Order::AssignPrepared(assignment, points) => Said::Assign(proto::Assignment {
             points: points.0.to_vec(),
-            ..assignment_message(&assignment)
+            ..assignment_message(&assignment, shortcuts)
         }),
         Order::Revoke { task, attempt } => Said::Revoke(lease_message(task, attempt)),
         Order::Reregister => Said::Reregister(proto::Reregister {}),
@@ -361,7 +361,7 @@ pub(super) fn order_message(order: Order) -> proto::Order {
     proto::Order { order: Some(order) }
 }
 
-fn assignment_message(assignment: &Assignment) -> proto::Assignment {
+fn assignment_message(assignment: &Assignment, shortcuts: Shortcuts) -> proto::Assignment {
     // The original witness is wiped when it is dropped. The copy in the message belongs to the
     // transport.
     let input = match &assignment.input {
@@ -385,6 +385,8 @@ fn assignment_message(assignment: &Assignment) -> proto::Assignment {
         input: Some(input),
         traceparent: traceparent(assignment.trace),
         points: Vec::new(),
+        defers_check: shortcuts.defers_check,
+        merges_equal_values: shortcuts.merges_equal_values,
     }
 }
 
@@ -413,6 +415,18 @@ pub(super) fn assignment(message: proto::Assignment) -> Result<Assignment, Statu
         // An invalid trace is ignored and not refused, because it only serves observability.
         trace: TraceContext::parse(message.traceparent.as_bytes()),
     })
+}
+
+/// The shortcuts of an assignment. Other orders have none.
+pub(super) fn shortcuts(message: &proto::Order) -> Shortcuts {
+    match message.order {
+        Some(proto::order::Order::Assign(proto::Assignment {
+            defers_check,
+            merges_equal_values,
+            ..
+        })) => Shortcuts { defers_check, merges_equal_values },
+        _ => Shortcuts::default(),
+    }
 }
 
 /// Translates every order except `registered`. Returns `None` for an order of a later version.
@@ -455,7 +469,7 @@ mod tests {
     #[test]
     fn an_assignment_survives_the_wire() {
         let original = an_assignment();
-        let found = assignment(assignment_message(&original)).unwrap();
+        let found = assignment(assignment_message(&original, Shortcuts::default())).unwrap();
         assert_eq!((found.task, found.attempt), (original.task, original.attempt));
         assert_eq!((found.circuit, found.proving_key), (original.circuit, original.proving_key));
         assert!(found.input == original.input);
@@ -463,8 +477,20 @@ mod tests {
     }
 
     #[test]
+    fn shortcuts_survive_the_wire_with_and_without_points() {
+        for defers_check in [false, true] {
+            let sent = Shortcuts { defers_check, merges_equal_values: !defers_check };
+            let prepared = Order::AssignPrepared(Box::new(an_assignment()), Digest([1; 32]));
+            for order in [Order::Assign(Box::new(an_assignment())), prepared] {
+                assert_eq!(shortcuts(&order_message(order, sent)), sent);
+            }
+        }
+    }
+
+    #[test]
     fn no_print_of_an_order_shows_the_witness() {
-        let text = format!("{:?}", order_message(Order::Assign(Box::new(an_assignment()))));
+        let order = Order::Assign(Box::new(an_assignment()));
+        let text = format!("{:?}", order_message(order, Shortcuts::default()));
         assert!(text.contains("redacted"), "{text}");
         assert!(!text.contains("254") && !text.contains("23, 23"), "{text}");
     }

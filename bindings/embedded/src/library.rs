@@ -4,7 +4,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use zkpnet_prover::binding::{self, LIMITS};
 use zkpnet_prover::calculator::KeylessCalculator;
-use zkpnet_prover::environment::{self, KEY_CACHE_MIB};
+use zkpnet_prover::environment;
 use zkpnet_prover::witness::check_generator_size;
 use zkpnet_prover::{LoadError, Log, Source, TestKeys, VerifyingKey, Witness, WitnessError};
 
@@ -44,11 +44,7 @@ impl Library {
 
     fn start() -> Result<Self, Error> {
         threads::silence_panics();
-        let text = std::env::var_os(KEY_CACHE_MIB).filter(|text| !text.is_empty());
-        let text = text.unwrap_or_else(|| "2048".into());
-        let mib: u32 = text.to_str().and_then(|it| it.parse().ok()).ok_or_else(|| {
-            Error::Other(format!("{KEY_CACHE_MIB}: expected a whole number, found {text:?}"))
-        })?;
+        let key_bytes_max = environment::key_cache_bytes().map_err(Error::Other)?;
         // Faulty instructions are left out without a warning, because a library prints nothing.
         environment::limit_process().map_err(Error::Other)?;
         let pool = rayon::ThreadPoolBuilder::new().thread_name(|number| format!("zkpnet-{number}"));
@@ -59,7 +55,7 @@ impl Library {
             )
         })?;
         Ok(Self {
-            keys: Cache::new(u64::from(mib) << 20),
+            keys: Cache::new(key_bytes_max),
             uses_cache: environment::is_set(environment::GENERATOR_CACHE),
             generators: Cache::new(256 << 20),
             verifying_keys: Cache::new(16 << 20),
@@ -91,7 +87,7 @@ impl Library {
     }
 
     pub(crate) fn make_room(&self, bytes: u64) -> Result<(), Error> {
-        memory::make_room(bytes, || self.keys.evict())
+        memory::make_room(bytes, || zkpnet_prover::Circuit::evict_tables() || self.keys.evict())
     }
 
     fn make_room_to_compile(&self, module_bytes: u64) -> Result<(), Error> {

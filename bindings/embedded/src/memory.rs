@@ -13,7 +13,7 @@ static ALLOCATOR: Wiping<System> = Wiping(System);
 
 /// Rust ends the process when an allocation fails, as under `ulimit -v`. So large work first asks
 /// for its estimated memory, without touching it.
-/// `evict` drops a cached key, and tells whether there was one.
+/// `evict` drops tables or a cached key, and tells whether there were any.
 pub(crate) fn make_room(bytes: u64, evict: impl Fn() -> bool) -> Result<(), Error> {
     // Large blocks are rounded up, and `malloc` reserves this much for a new thread.
     let size = usize::try_from(bytes).unwrap_or(usize::MAX).saturating_add(64 << 20);

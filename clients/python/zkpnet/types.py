@@ -264,6 +264,8 @@ class Circuit(TypedDict):
     """Names the present version. Its tasks have it as `circuit_version`."""
     keep_inputs: NotRequired[bool]
     """False if no task of the circuit keeps its inputs."""
+    merge_equal_values: NotRequired[bool]
+    """True if proofs merge equal values."""
     check_inputs: NotRequired[str]
     """Who checks the inputs: `auto`, `coordinator` or `worker`."""
     outputs_checked: NotRequired[bool]

@@ -26,7 +26,7 @@ use zkpnet_algebra::{Instructions, MemoryBound};
 use zkpnet_groth16_core::curves::Points;
 use zkpnet_groth16_core::progress::Stop;
 use zkpnet_groth16_core::proving_key::{
-    Clock, Failure, PhaseTimes, ProvingKey, QapReduction, QuotientMemory, timed,
+    Clock, Failure, PhaseTimes, ProvingKey, QapReduction, QuotientMemory, Shortcuts, timed,
 };
 use zkpnet_groth16_core::query::{Query, Wires};
 
@@ -127,7 +127,7 @@ impl QapReduction for BellmanReduction {
         (self.matrices.inputs() + self.matrices.private(), self.domain.size())
     }
 
-    fn evaluate(&self, witness: &Assignment) -> Result<Evaluations, usize> {
+    fn evaluate(&self, witness: &Assignment, _: bool) -> Result<Evaluations, usize> {
         self.matrices.products(witness.values(), self.domain.size())
     }
 
@@ -328,7 +328,7 @@ impl Prover {
         stop: &Stop,
         clock: Clock<'_>,
     ) -> Result<(Points<Bls12_381>, PhaseTimes), Failure> {
-        self.key.prove(assignment, blinding, within, stop, clock)
+        self.key.prove(assignment, blinding, within, Shortcuts::default(), stop, clock)
     }
 
     /// Computes tables of multiples of the key's points, of at most `bytes_max` bytes. They make

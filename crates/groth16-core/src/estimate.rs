@@ -11,7 +11,7 @@ use zkpnet_circom::{Curve, Part, PreparedPart, R1csHeader, Term, Zkey, ZkeyHeade
 use crate::curves::Engine;
 use crate::domain::Domain;
 use crate::lists::count_finite;
-use crate::prepared::check::BYTES_PER_ROW;
+use crate::prepared::check::{BYTES_PER_ROW, BYTES_PER_WIRE};
 use crate::qap::quotient_memory;
 use crate::zkey::check::KeyFile;
 use crate::{LoadError, proving_key};
@@ -130,7 +130,9 @@ impl Counts {
 /// The memory that `KeyCheck` takes for the prepared points of a key, in bytes.
 #[must_use]
 pub fn memory_to_check_prepared(key: &Zkey<impl Read + Seek>) -> u64 {
-    u64::from(key.is_prepared()) * u64::from(key.header().domain) * BYTES_PER_ROW
+    let ZkeyHeader { wires, domain, .. } = *key.header();
+    let bytes = u64::from(domain) * BYTES_PER_ROW + u64::from(wires) * BYTES_PER_WIRE;
+    u64::from(key.is_prepared()) * bytes
 }
 
 #[cfg(test)]

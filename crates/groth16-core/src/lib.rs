@@ -48,7 +48,7 @@ pub use self::estimate::{
 pub use self::prepared::convert::{PreparedPoints, prepare};
 pub use self::progress::{KeygenPhase, KeygenProgress, KeygenStatus, Stop};
 pub use self::prover::Prover;
-pub use self::proving_key::PhaseTimes;
+pub use self::proving_key::{PhaseTimes, Shortcuts};
 pub use self::r1cs::check_witness;
 pub use self::setup::{GenerateError, generate};
 pub use self::verifier::{Claim, Proof, ProofError, Verifier, VerifyError, check_secret};

@@ -10,7 +10,7 @@ use zkpnet_algebra::{Instructions, MemoryBound};
 use zkpnet_circom::{Curve, R1cs, Witness, Zkey};
 
 use crate::progress::{KeygenProgress, Stop, Watch};
-use crate::proving_key::{Clock, PhaseTimes};
+use crate::proving_key::{Clock, PhaseTimes, Shortcuts};
 use crate::qap::CircomProvingKey;
 use crate::r1cs::terms::Source;
 use crate::verifier::KnownCurve;
@@ -168,6 +168,10 @@ impl Prover {
         with_key!(self, key => key.tables_bytes_for(bytes_max))
     }
 
+    /// Making tables costs about as much as they save in so many proofs.
+    #[doc(hidden)]
+    pub const PROOFS_BEFORE_TABLES: u64 = 32;
+
     /// As [`Prover::make_tables`], but only for the MSMs that would have gained in the proofs so
     /// far. A large key gets none.
     #[doc(hidden)]
@@ -226,7 +230,7 @@ impl Prover {
         stop: &Stop,
         clock: Clock<'_>,
     ) -> Result<(Proof, PhaseTimes), ProveError> {
-        self.prove_with(witness, rng, &MemoryBound::ANY, stop, clock)
+        self.prove_within(witness, rng, &MemoryBound::ANY, stop, clock)
     }
 
     /// As [`Prover::prove_timed`], but uses no more memory than `within`, an earlier result of
@@ -243,22 +247,32 @@ impl Prover {
         stop: &Stop,
         clock: Clock<'_>,
     ) -> Result<(Proof, PhaseTimes), ProveError> {
-        self.prove_with(witness, rng, within, stop, clock)
+        self.prove_with(witness, rng, within, Shortcuts::default(), stop, clock)
     }
 
-    /// See [`Prover::read`].
+    /// As [`Prover::prove_within`]. See [`Prover::read`] for why it has no type parameters.
+    #[doc(hidden)]
     #[inline(never)]
-    fn prove_with(
+    pub fn prove_with(
         &self,
         witness: &Witness,
         rng: &mut dyn CryptoRngCore,
         within: &MemoryBound,
+        shortcuts: Shortcuts,
         stop: &Stop,
         clock: Clock<'_>,
     ) -> Result<(Proof, PhaseTimes), ProveError> {
-        let (points, times) =
-            with_key!(self, it => qap::prove(it, witness, rng, within, stop, clock))?;
-        let signals = &witness.values()[1..=self.verifier.public_signals()];
-        Ok((self.verifier.accepted(&points, signals).ok_or(ProveError::InvalidKey)?, times))
+        let made =
+            with_key!(self, key => qap::prove(key, witness, rng, within, shortcuts, stop, clock));
+        let verified = made.and_then(|(points, times)| {
+            let signals = &witness.values()[1..=self.verifier.public_signals()];
+            Ok((self.verifier.accepted(&points, signals).ok_or(ProveError::InvalidKey)?, times))
+        });
+        if shortcuts.defers_check
+            && let Err(ProveError::InvalidKey | ProveError::Unsatisfied { .. }) = verified
+        {
+            with_key!(self, key => qap::check(key, witness))?;
+        }
+        verified
     }
 }

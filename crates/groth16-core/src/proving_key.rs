@@ -50,6 +50,17 @@ pub struct PhaseTimes {
     pub msm_c: Duration,
 }
 
+/// What a proof may do to save time. None of it changes the proof or the error.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[expect(clippy::exhaustive_structs)]
+pub struct Shortcuts {
+    /// The constraints are checked only if the proof fails its verification. That finds every wrong
+    /// witness only if the key is known to be made from these constraints.
+    pub defers_check: bool,
+    /// Wires with equal values share one multiplication. The time then reveals how many there are.
+    pub merges_equal_values: bool,
+}
+
 /// The caller's clock: returns the time since some fixed moment. This module has no clock of its
 /// own.
 pub type Clock<'a> = &'a (dyn Fn() -> Duration + Sync);
@@ -65,7 +76,12 @@ pub trait QapReduction: Sync {
     /// The number of wires, and the size of the domain.
     fn sizes(&self) -> (usize, usize);
     /// Multiplies the matrices by the witness, or gives the first constraint that fails.
-    fn evaluate(&self, witness: &Self::Witness<'_>) -> Result<Self::Evaluations, usize>;
+    /// With `defers_check`, it need only check what the verification of the proof would not.
+    fn evaluate(
+        &self,
+        witness: &Self::Witness<'_>,
+        defers_check: bool,
+    ) -> Result<Self::Evaluations, usize>;
     /// The values of the wires as little-endian integers.
     fn integers(witness: Self::Witness<'_>) -> impl Deref<Target = [[u8; 32]]> + Sync;
     /// The quotient h = (a·b − c) / (X^n − 1), as scalars for the points of the H query. These are
@@ -126,13 +142,15 @@ impl<G: Groups, R: QapReduction<Fr = G::Fr>> ProvingKey<G, R> {
         witness: R::Witness<'_>,
         [t, u]: [&G::Fr; 2],
         within: &MemoryBound,
+        Shortcuts { defers_check, merges_equal_values: merges }: Shortcuts,
         stop: &Stop,
         clock: Clock<'_>,
     ) -> Result<(Points<G>, PhaseTimes), Failure> {
         check(stop)?;
         let (reduction, queries) = (&self.reduction, self.queries_within(within));
         let (mut times, mut converting) = (PhaseTimes::default(), Duration::ZERO);
-        let evaluations = timed(clock, &mut times.products, || reduction.evaluate(&witness));
+        let evaluations =
+            timed(clock, &mut times.products, || reduction.evaluate(&witness, defers_check));
         let evaluations = evaluations.map_err(Failure::Unsatisfied)?;
         check(stop)?;
         let integers = timed(clock, &mut converting, || R::integers(witness));
@@ -142,15 +160,15 @@ impl<G: Groups, R: QapReduction<Fr = G::Fr>> ProvingKey<G, R> {
             check(stop)?;
             let h = timed(clock, fft, || reduction.quotient(evaluations));
             check(stop)?;
-            Ok(timed(clock, msm_c, || self.c.msm::<G::Fr>(&queries.c, &integers, &h)))
+            Ok(timed(clock, msm_c, || self.c.msm::<G::Fr>(&queries.c, &integers, &h, merges)))
         };
         let mut point_b = || -> Result<_, Failure> {
             check(stop)?;
-            Ok(timed(clock, msm_b, || self.b.msm::<G::Fr>(&queries.b, &integers, &[])))
+            Ok(timed(clock, msm_b, || self.b.msm::<G::Fr>(&queries.b, &integers, &[], merges)))
         };
         let mut point_a = || -> Result<_, Failure> {
             check(stop)?;
-            Ok(timed(clock, msm_a, || self.a.msm::<G::Fr>(&queries.a, &integers, &[])))
+            Ok(timed(clock, msm_a, || self.a.msm::<G::Fr>(&queries.a, &integers, &[], merges)))
         };
         let (c, (b, a)) = if reduction.sizes().1 > OVERLAPPING_DOMAIN_MAX {
             (point_c(), (point_b(), point_a()))

@@ -17,9 +17,11 @@ use crate::domain::Domain;
 use crate::lists::read_unchecked;
 use crate::prepared::Prepared;
 use crate::progress::Stop;
-use crate::proving_key::{self, Clock, Failure, PhaseTimes, QapReduction, QuotientMemory};
+use crate::proving_key::{
+    self, Clock, Failure, PhaseTimes, QapReduction, QuotientMemory, Shortcuts,
+};
 use crate::query::{Query, Wires};
-use crate::r1cs::Constraints;
+use crate::r1cs::{CheckedRows, Constraints};
 use crate::zkey::check::check_size;
 use crate::zkey::coefficients;
 use crate::{LoadError, ProveError};
@@ -44,9 +46,20 @@ impl<E: Engine> QapReduction for CircomReduction<E> {
         (self.constraints.wires(), self.domain.size())
     }
 
-    fn evaluate(&self, witness: &Self::Witness<'_>) -> Result<Evaluations<E::Fr>, usize> {
+    fn evaluate(
+        &self,
+        witness: &Self::Witness<'_>,
+        defers_check: bool,
+    ) -> Result<Evaluations<E::Fr>, usize> {
         let folded = self.prepared.as_ref().map_or([false; 2], |prepared| prepared.constants);
-        let [a, b, c] = self.constraints.rows(&self.domain, witness, folded, self.lens()[1] > 0)?;
+        let checked = match (defers_check, &self.prepared) {
+            (false, _) => CheckedRows::All,
+            // Its proofs ignore the wires that linear constraints define.
+            (true, Some(_)) => CheckedRows::Linear,
+            (true, None) => CheckedRows::None,
+        };
+        let wants_c = self.lens()[1] > 0;
+        let [a, b, c] = self.constraints.rows(&self.domain, witness, folded, wants_c, checked)?;
         Ok(Evaluations { a, b, c })
     }
 
@@ -157,6 +170,7 @@ pub(crate) fn prove<E: Engine>(
     witness: &Witness,
     rng: &mut dyn CryptoRngCore,
     within: &MemoryBound,
+    shortcuts: Shortcuts,
     stop: &Stop,
     clock: Clock<'_>,
 ) -> Result<(ProofPoints, PhaseTimes), ProveError> {
@@ -164,9 +178,18 @@ pub(crate) fn prove<E: Engine>(
         return Err(ProveError::OtherCircuit);
     }
     let blinding = blinding_factors::<E>(rng);
-    match key.prove(witness, [&blinding[0], &blinding[1]], within, stop, clock) {
+    match key.prove(witness, [&blinding[0], &blinding[1]], within, shortcuts, stop, clock) {
         Ok((proof, times)) => Ok((proof.to_ark().coordinates(), times)),
         Err(Failure::Unsatisfied(constraint)) => Err(ProveError::Unsatisfied { constraint }),
         Err(Failure::Stopped) => Err(ProveError::Stopped),
     }
+}
+
+/// Checks all constraints.
+pub(crate) fn check<E: Engine>(
+    key: &CircomProvingKey<E>,
+    witness: &Witness,
+) -> Result<(), ProveError> {
+    let evaluated = key.reduction.evaluate(&witness, false);
+    evaluated.map(drop).map_err(|constraint| ProveError::Unsatisfied { constraint })
 }

@@ -54,9 +54,17 @@ impl<C: MsmCurve> Query<C> {
         bases: &Snapshot<'_, C>,
         values: &[[u8; 32]],
         rest: &[Integer],
+        merges_equal_values: bool,
     ) -> C::Affine {
         let (Wires { run, listed, .. }, sums) = (&self.wires, &self.wires.sums::<F::Prime>(values));
-        bases.msm_view(&ScalarView { values, sums, run: run.clone(), listed, rest })
+        bases.msm_view(&ScalarView {
+            values,
+            sums,
+            run: run.clone(),
+            listed,
+            rest,
+            merges_equal_values,
+        })
     }
 
     /// Upper bound of the memory that [`Self::msm`] takes.

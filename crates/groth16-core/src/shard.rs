@@ -226,6 +226,6 @@ impl<C: ArkBridge> List<C> {
 
     fn msm<F: Scalar>(&self, scalars: &[[u8; 32]]) -> Option<C::Point> {
         let query = self.query.as_ref().filter(|_| scalars.len() == self.len)?;
-        Some(C::to_ark(&query.msm::<F>(&query.bases.snapshot(), scalars, &[])))
+        Some(C::to_ark(&query.msm::<F>(&query.bases.snapshot(), scalars, &[], false)))
     }
 }

@@ -1,23 +1,31 @@
 //! A circuit with its key, from inputs to a verified proof.
 
 use std::fmt;
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use thiserror::Error;
 use zkpnet_circom::{InputError, Witness};
 use zkpnet_export::snarkjs;
-use zkpnet_groth16_core::{self as groth16, MemoryBound, Prover, Stop, Verifier};
+use zkpnet_groth16_core::{self as groth16, MemoryBound, Prover, Shortcuts, Stop, Verifier};
 use zkpnet_witness::{GeneratorError, Place};
 
 use crate::blinding::Blinding;
 use crate::description::{Description, WitnessError};
+use crate::environment::key_cache_bytes;
+use crate::platform::Tables;
 use crate::proof::Proof;
 use crate::witness::{Log, WitnessCalculator};
+
+/// A binding reports a wrong value of the variable. In Rust, that only costs the tables.
+pub(crate) static TABLES: LazyLock<Tables> =
+    LazyLock::new(|| Tables::new(key_cache_bytes().unwrap_or(0)));
 
 /// A circuit with its key, ready for proofs. Load it once: threads can share it.
 pub struct Circuit {
     pub(crate) calculator: WitnessCalculator,
-    pub(crate) prover: Prover,
+    pub(crate) prover: Arc<Prover>,
+    pub(crate) shortcuts: Shortcuts,
 }
 
 /// Why no proof was made. No message contains an input or another value of the witness.
@@ -91,10 +99,12 @@ impl Circuit {
         stop: &Stop,
         log: Log<'_>,
     ) -> Result<Proof, ProveError> {
+        let _running = TABLES.begin_proof(&self.prover);
         let elapsed = crate::platform::stopwatch();
         let witness = self.calculator.witness_logged(inputs, log)?;
         let synthesis = elapsed();
-        let mut proof = self.prove_within(&witness, &MemoryBound::ANY, stop, &elapsed)?;
+        let mut proof =
+            self.prove_within(&witness, &MemoryBound::ANY, self.shortcuts, stop, &elapsed)?;
         proof.times.synthesis = synthesis;
         Ok(proof)
     }
@@ -112,7 +122,10 @@ impl Circuit {
     /// # Errors
     /// As [`Self::prove`].
     pub fn prove_witness(&self, witness: &Witness) -> Result<Proof, ProveError> {
-        self.prove_within(witness, &MemoryBound::ANY, &Stop::new(), &|| Duration::ZERO)
+        let _running = TABLES.begin_proof(&self.prover);
+        self.prove_within(witness, &MemoryBound::ANY, self.shortcuts, &Stop::new(), &|| {
+            Duration::ZERO
+        })
     }
 
     /// The circuit's curve, sizes and signals.
@@ -135,11 +148,11 @@ impl Circuit {
         &self.calculator
     }
 
-    pub const fn prover(&self) -> &Prover {
+    pub fn prover(&self) -> &Prover {
         &self.prover
     }
 
-    pub const fn verifier(&self) -> &Verifier {
+    pub fn verifier(&self) -> &Verifier {
         self.prover.verifier()
     }
 
@@ -154,17 +167,23 @@ impl Circuit {
         MemoryBound { whole: bound.whole.max(self.calculator.run_bytes()), ..bound }
     }
 
+    /// Drops the tables of the least recently used circuit. False if none has any.
+    pub fn evict_tables() -> bool {
+        TABLES.evict()
+    }
+
     /// Proves within an earlier result of [`Self::proof_bound`].
     pub fn prove_within(
         &self,
         witness: &Witness,
         within: &MemoryBound,
+        shortcuts: Shortcuts,
         stop: &Stop,
         clock: &(dyn Fn() -> Duration + Sync),
     ) -> Result<Proof, ProveError> {
         use groth16::ProveError::{InvalidKey, OtherCircuit, Stopped, Unsatisfied};
         let mut blinding = Blinding::new(self.verifier().as_bytes(), witness.values());
-        let made = self.prover.prove_within(witness, &mut blinding, within, stop, clock);
+        let made = self.prover.prove_with(witness, &mut blinding, within, shortcuts, stop, clock);
         let (proof, times) = made.map_err(|error| match error {
             Stopped => ProveError::Stopped,
             InvalidKey if self.calculator.has_constraints() => ProveError::InvalidKey,

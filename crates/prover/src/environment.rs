@@ -3,14 +3,16 @@
 use std::sync::{Arc, LazyLock, OnceLock};
 use std::time::Instant;
 
-use zkpnet_groth16_core::{Instructions, TestKeys};
+use zkpnet_groth16_core::{Instructions, Shortcuts, TestKeys};
 use zkpnet_witness::CodeCache;
 
 /// Admits keys with which anyone can forge proofs.
 pub const ALLOW_TEST_KEY: &str = "ZKPNET_ALLOW_TEST_KEY";
 /// Makes the commands refuse an input that snarkjs would reduce.
 pub const STRICT_INPUTS: &str = "ZKPNET_STRICT_INPUTS";
-/// Bounds the keys that a binding keeps loaded.
+/// Lets the commands and the libraries merge equal values of a witness.
+pub const MERGE_EQUAL_VALUES: &str = "ZKPNET_MERGE_EQUAL_VALUES";
+/// Bounds the keys that a binding keeps loaded, and the tables of every library.
 pub const KEY_CACHE_MIB: &str = "ZKPNET_KEY_CACHE_MIB";
 /// Lets a library use the commands' cache of compiled generators.
 pub const GENERATOR_CACHE: &str = "ZKPNET_GENERATOR_CACHE";
@@ -32,6 +34,19 @@ pub fn is_set(variable: &str) -> bool {
 
 pub fn test_keys() -> TestKeys {
     if is_set(ALLOW_TEST_KEY) { TestKeys::Allow } else { TestKeys::Refuse }
+}
+
+pub(crate) fn shortcuts() -> Shortcuts {
+    Shortcuts { merges_equal_values: is_set(MERGE_EQUAL_VALUES), ..Shortcuts::default() }
+}
+
+/// The bytes that [`KEY_CACHE_MIB`] allows.
+pub fn key_cache_bytes() -> Result<u64, String> {
+    let text = std::env::var_os(KEY_CACHE_MIB).filter(|text| !text.is_empty());
+    let text = text.unwrap_or_else(|| "2048".into());
+    let mib = text.to_str().and_then(|text| text.parse::<u32>().ok());
+    let wrong = || format!("{KEY_CACHE_MIB}: expected a whole number, found {text:?}");
+    Ok(u64::from(mib.ok_or_else(wrong)?) << 20)
 }
 
 /// `None` if it is off, or has no usable folder. That only costs time, so nothing is said.

@@ -1,12 +1,13 @@
 //! Loads a circuit from its files. Programs, commands and workers all load here.
 
 use std::io::{Read, Seek};
+use std::sync::Arc;
 
 use zkpnet_circom::Zkey;
-use zkpnet_groth16_core::{PointChecks, Prover, TestKeys};
+use zkpnet_groth16_core::{PointChecks, Prover, Shortcuts, TestKeys, memory_to_prove};
 use zkpnet_witness::Limits;
 
-use crate::circuit::Circuit;
+use crate::circuit::{Circuit, TABLES};
 use crate::environment;
 use crate::files::{LoadError, Sources, open_key};
 use crate::source::Source;
@@ -37,6 +38,7 @@ pub struct Loader {
     has_witness_program: bool,
     is_lazy: bool,
     uses_cache: bool,
+    shortcuts: Shortcuts,
 }
 
 impl Loader {
@@ -51,6 +53,7 @@ impl Loader {
             has_witness_program: false,
             is_lazy: true,
             uses_cache: environment::is_set(environment::GENERATOR_CACHE),
+            shortcuts: environment::shortcuts(),
         }
     }
 
@@ -94,6 +97,13 @@ impl Loader {
     /// default, this is off unless the environment has `ZKPNET_GENERATOR_CACHE=1`.
     pub fn generator_cache(self, uses_cache: bool) -> Self {
         Self { uses_cache, ..self }
+    }
+
+    /// Makes proofs faster if many wires have equal values, as in the unused levels of a sparse
+    /// Merkle tree. A proof's duration then reveals how many there are. By default, this is off
+    /// unless the environment has `ZKPNET_MERGE_EQUAL_VALUES=1`.
+    pub fn merge_equal_values(self, merges_equal_values: bool) -> Self {
+        Self { shortcuts: Shortcuts { merges_equal_values, ..self.shortcuts }, ..self }
     }
 
     /// Reads the files, checks that they belong together, and prepares the generator.
@@ -142,7 +152,8 @@ impl Loader {
     /// As [`Self::load`], with the key's content from `key`. That may have prepared points, too.
     pub fn load_from(self, key: Zkey<impl Read + Seek>) -> Result<Circuit, LoadError> {
         let (checks, test_keys) = (self.checks, self.test_keys);
-        Circuit::from_parts(self.witness_calculator()?, key, checks, test_keys)
+        let shortcuts = self.shortcuts;
+        Circuit::from_parts(self.witness_calculator()?, key, checks, test_keys, shortcuts)
     }
 }
 
@@ -150,7 +161,8 @@ impl Circuit {
     /// Loads a key alone, from a reader that may borrow its content.
     #[doc(hidden)]
     pub fn from_key(key: Zkey<impl Read + Seek>, test_keys: TestKeys) -> Result<Self, LoadError> {
-        Self::from_parts(WitnessCalculator::from_key(key.header()), key, POINT_CHECKS, test_keys)
+        let calculator = WitnessCalculator::from_key(key.header());
+        Self::from_parts(calculator, key, POINT_CHECKS, test_keys, environment::shortcuts())
     }
 
     fn from_parts(
@@ -158,11 +170,14 @@ impl Circuit {
         key: Zkey<impl Read + Seek>,
         checks: PointChecks,
         test_keys: TestKeys,
+        shortcuts: Shortcuts,
     ) -> Result<Self, LoadError> {
+        TABLES.make_way_for(|| memory_to_prove(key.header(), rayon::current_num_threads()));
         let r1cs = calculator.read_constraints()?;
         let prover = Prover::open(r1cs.as_ref(), key, checks, test_keys);
-        let prover = prover.map_err(|error| LoadError::from_key(&error))?;
+        let prover = Arc::new(prover.map_err(|error| LoadError::from_key(&error))?);
+        TABLES.add(&prover);
         calculator.set_constraints(prover.constraints());
-        Ok(Self { calculator, prover })
+        Ok(Self { calculator, prover, shortcuts })
     }
 }

@@ -3,11 +3,13 @@
 //!
 //! This is a part of `zkpnet-prover`, and can change in any release.
 
+mod memory;
 #[cfg(unix)]
 mod unix;
 #[cfg(windows)]
 mod windows;
 
+pub use memory::{Memory, memory};
 #[cfg(unix)]
 pub use unix::{access::*, files::*, process::*};
 #[cfg(windows)]

@@ -138,6 +138,12 @@ impl CircuitService {
         inherits.then_some(CircuitField::KeepInputs(false))
     }
 
+    /// Whether the circuit's owner lets proofs merge equal values.
+    #[doc(hidden)]
+    pub fn merges_equal_values(&self, id: &CircuitId) -> bool {
+        self.raft.with_ledger(|ledger| ledger.merges_equal_values(id))
+    }
+
     /// Whether the inputs of this task are kept, or without a task those of the circuit.
     #[doc(hidden)]
     pub fn keeps_inputs(&self, id: &CircuitId, task: Option<&Task>) -> bool {

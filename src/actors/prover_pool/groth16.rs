@@ -11,7 +11,7 @@ use super::installed::Installed;
 use super::resources::{Opened, Reservation, Resources, Stopped, Ticket, wait};
 use super::self_test::{SelfTestProof, SelfTester};
 use super::threads::Threads;
-use super::{Made, ProofMaker, Prove, circuit_label, record_phases};
+use super::{Hints, Made, ProofMaker, Prove, circuit_label, record_phases};
 use crate::key_keeper::KeygenExecutor;
 use rayon::ThreadPoolBuildError;
 use std::collections::BTreeSet;
@@ -25,7 +25,7 @@ use zkpnet_groth16 as groth16;
 use zkpnet_ledger::{CircuitId, Digest, FailureCause, FailureKind};
 use zkpnet_proof::circom::{CircomError, LoadError, Programs, WitnessError, memory_beyond_process};
 use zkpnet_proof::circuit::{
-    CircuitDef, LoadedCircuit, NamedFiles, Proof, ProofError, WitnessSource, input_bytes,
+    CircuitDef, LoadedCircuit, NamedFiles, Proof, ProofError, Shortcuts, WitnessSource, input_bytes,
 };
 use zkpnet_proof::{CircuitSpec, Digest32, KeyError, MemoryBound, ProveError, Stop};
 use zkpnet_store::{KeyStore, Store, named};
@@ -171,6 +171,7 @@ impl Groth16Prover {
         request: &Prove,
         def: CircuitDef,
         programs: Programs<'_>,
+        shortcuts: Shortcuts,
         started: &dyn Fn(),
     ) -> Result<Made, FailureCause> {
         let Prove { circuit: name, input, stop, .. } = request;
@@ -191,8 +192,11 @@ impl Groth16Prover {
         started();
         let large = large.map(LargeInput::read).transpose()?;
         let large = large.as_ref().map(|content| content.as_slice());
-        let prove =
-            || resident.circuit.prove(input, large, programs, &bound, stop, &|| began.elapsed());
+        let prove = || {
+            resident
+                .circuit
+                .prove(input, large, programs, (&bound, shortcuts), stop, &|| began.elapsed())
+        };
         let made = self.threads.run(threads, prove).map_err(no_threads)?;
         let (proof, times) = made.map_err(|error| failure(&error))?;
         let (check, made) = match proof {
@@ -334,7 +338,7 @@ impl ProofMaker for Groth16Prover {
     }
 
     fn make_noting_start(&self, request: &Prove, started: &dyn Fn()) -> Result<Made, FailureCause> {
-        self.prove_any(request, None, started)
+        self.prove_any(request, Hints::default(), started)
     }
 
     fn make_with_points(
@@ -343,7 +347,16 @@ impl ProofMaker for Groth16Prover {
         points: Digest,
         started: &dyn Fn(),
     ) -> Result<Made, FailureCause> {
-        self.prove_any(request, Some(points), started)
+        self.prove_any(request, Hints { points: Some(points), ..Hints::default() }, started)
+    }
+
+    fn make_with_hints(
+        &self,
+        request: &Prove,
+        hints: Hints,
+        started: &dyn Fn(),
+    ) -> Result<Made, FailureCause> {
+        self.prove_any(request, hints, started)
     }
 
     fn held_keys(&self) -> BTreeSet<CircuitId> {

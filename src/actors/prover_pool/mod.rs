@@ -42,6 +42,7 @@ use tokio::sync::Notify;
 use zkpnet_base::telemetry::table;
 use zkpnet_ledger::{CircuitId, Digest, FailureCause, FailureKind};
 use zkpnet_programs::cpu_time;
+use zkpnet_proof::circuit::Shortcuts;
 use zkpnet_proof::{CheckedProof, CircuitInput, PhaseTimes, ProofBytes, Stop, catalog};
 
 /// How long a proof may take from its start, or from its last progress if that is measured.
@@ -60,6 +61,15 @@ pub struct Prove {
     pub input: CircuitInput,
     /// Stopped when the proof is not wanted any more.
     pub stop: Stop,
+}
+
+/// What saves a proof time, and never changes its result.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Hints {
+    /// A file of prepared points of the key.
+    pub(crate) points: Option<Digest>,
+    pub(crate) shortcuts: Shortcuts,
 }
 
 #[derive(Clone, Debug)]
@@ -144,6 +154,20 @@ pub trait ProofMaker: Send + Sync + 'static {
         self.make_noting_start(request, started)
     }
 
+    /// Like [`Self::make_with_points`], with all hints.
+    #[doc(hidden)]
+    fn make_with_hints(
+        &self,
+        request: &Prove,
+        hints: Hints,
+        started: &dyn Fn(),
+    ) -> Result<Made, FailureCause> {
+        match hints.points {
+            Some(points) => self.make_with_points(request, points, started),
+            None => self.make_noting_start(request, started),
+        }
+    }
+
     /// The circuits whose key is in memory.
     fn held_keys(&self) -> BTreeSet<CircuitId>;
 
@@ -170,7 +194,7 @@ pub trait ProofMaker: Send + Sync + 'static {
 #[rtype(result = "Result<Proven, NoProof>")]
 struct MakeProof {
     request: Prove,
-    points: Option<Digest>,
+    hints: Hints,
     started: Arc<Notify>,
     /// Gets the CPU time since the start.
     cpu: Arc<OnceLock<Duration>>,
@@ -190,7 +214,7 @@ pub struct ProverPoolHandle {
 
 impl ProverPoolHandle {
     pub async fn prove(&self, request: Prove) -> Result<Proven, NoProof> {
-        self.prove_noting_start(request, None, &Progress::default(), || {})
+        self.prove_noting_start(request, Hints::default(), &Progress::default(), || {})
             .await
             .map(|(proven, _)| proven)
     }
@@ -200,14 +224,14 @@ impl ProverPoolHandle {
     pub(super) async fn prove_noting_start(
         &self,
         request: Prove,
-        points: Option<Digest>,
+        hints: Hints,
         progress: &Progress,
         on_start: impl FnOnce(),
     ) -> Result<(Proven, Option<Duration>), NoProof> {
         let (started, cpu) = (Arc::new(Notify::new()), Arc::new(OnceLock::new()));
         let message = MakeProof {
             request,
-            points,
+            hints,
             started: Arc::clone(&started),
             cpu: Arc::clone(&cpu),
             progress: progress.clone(),
@@ -325,8 +349,8 @@ impl Handler<Ask<Prove>> for ProverPool {
     type Result = ();
 
     fn handle(&mut self, Ask { message, reply }: Ask<Prove>, context: &mut Self::Context) {
-        let (points, started, cpu, progress) = Default::default();
-        let message = MakeProof { request: message, points, started, cpu, progress };
+        let (hints, started, cpu, progress) = Default::default();
+        let message = MakeProof { request: message, hints, started, cpu, progress };
         <Self as Handler<Ask<MakeProof>>>::handle(self, Ask { message, reply }, context);
     }
 }
@@ -339,7 +363,7 @@ impl Handler<Ask<MakeProof>> for ProverPool {
             (self.pool.clone(), Arc::clone(&self.maker), self.running.clone());
         actix_rt::spawn(async move {
             let Ask { message, reply } = ask;
-            let MakeProof { request: message, points, started, cpu, progress } = message;
+            let MakeProof { request: message, hints, started, cpu, progress } = message;
             let stop = message.stop.clone();
             let circuit = circuit_label(&message.circuit);
             let job = move || {
@@ -351,10 +375,7 @@ impl Handler<Ask<MakeProof>> for ProverPool {
                     cpu_time::take();
                     started.notify_one();
                 };
-                let made = match points {
-                    Some(points) => maker.make_with_points(&message, points, &started),
-                    None => maker.make_noting_start(&message, &started),
-                };
+                let made = maker.make_with_hints(&message, hints, &started);
                 let took = began.elapsed();
                 cpu.get_or_init(cpu_time::take);
                 (maker.label(&message), made.map(|proof| Proven { proof, took }))

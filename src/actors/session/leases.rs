@@ -4,7 +4,7 @@
 use super::spool::UnreportedProof;
 use super::{CallError, Coordinator, RETRY_PAUSE};
 use crate::prover_pool::self_test::challenge;
-use crate::prover_pool::{NoProof, Progress, Prove, Proven, ProverPoolHandle};
+use crate::prover_pool::{Hints, NoProof, Progress, Prove, Proven, ProverPoolHandle};
 use crate::worker_registry::{Assignment, IdleTimes, LeaseName, News, Report};
 use std::collections::{BTreeMap, BTreeSet};
 use std::pin::pin;
@@ -16,7 +16,7 @@ use zkpnet_base::common::{lock, nearest_millis};
 use zkpnet_base::log;
 use zkpnet_base::telemetry::liveness::ThreadTimes;
 use zkpnet_base::telemetry::trace::{self, Span, SpanKind, TraceContext};
-use zkpnet_ledger::{Digest, WorkerId};
+use zkpnet_ledger::WorkerId;
 use zkpnet_planted::{Failpoint, is_failpoint_enabled};
 use zkpnet_proof::Stop;
 
@@ -62,7 +62,7 @@ impl ProofJob {
         mut self,
         pool: ProverPoolHandle,
         assignment: Assignment,
-        points: Option<Digest>,
+        hints: Hints,
         slot: OwnedSemaphorePermit,
         revoked: Arc<Notify>,
     ) {
@@ -76,7 +76,7 @@ impl ProofJob {
         let mut notes_start = None;
         let on_start = || notes_start = Some(self.note_start(trace));
         let progress = self.held.progress(self.lease);
-        let proven = prove(&pool, assignment, points, &revoked, &progress, on_start).await;
+        let proven = prove(&pool, assignment, hints, &revoked, &progress, on_start).await;
         let self_test = match &proven {
             Err(NoProof::Failed(cause)) if cause.kind.is_verdict() => {
                 pool.self_test(challenge(task, attempt)).await
@@ -171,7 +171,7 @@ impl ProofJob {
 async fn prove(
     pool: &ProverPoolHandle,
     assignment: Assignment,
-    points: Option<Digest>,
+    hints: Hints,
     revoked: &Notify,
     progress: &Progress,
     on_start: impl FnOnce(),
@@ -179,7 +179,7 @@ async fn prove(
     let Assignment { circuit, proving_key, input, .. } = assignment;
     let stop = Stop::new();
     let request = Prove { circuit, proving_key, input, stop: stop.clone() };
-    let mut proving = pin!(pool.prove_noting_start(request, points, progress, on_start));
+    let mut proving = pin!(pool.prove_noting_start(request, hints, progress, on_start));
     tokio::select! {
         biased;
         proven = &mut proving => proven,

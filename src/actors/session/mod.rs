@@ -12,11 +12,11 @@ mod spool;
 
 pub use spool::{Spool, SpoolError, UnreportedProof};
 
-use super::prover_pool::ProverPoolHandle;
-use super::runtime::{Address, Supervised, SupervisorHandle, Thread};
+use super::prover_pool::{Hints, ProverPoolHandle};
+use super::runtime::{Address, AskError, Supervised, SupervisorHandle, Thread};
 use super::worker_registry::{
-    Assignment, Depart, Drain, Heartbeat, IdleTimes, LeaseName, Order, Register, Registered,
-    Report, WorkerError, WorkerLink, WorkerRegistryHandle, WorkerStanding,
+    Assignment, Depart, Drain, Heartbeat, IdleTimes, LeaseName, Order, OrderSink, Register,
+    Registered, Report, WorkerError, WorkerLink, WorkerRegistryHandle, WorkerStanding,
 };
 use actix::{Actor, ActorFutureExt, AsyncContext, Context, Handler, Message, SpawnHandle};
 use departure::Departure;
@@ -28,7 +28,8 @@ use std::time::Duration;
 use tokio::sync::{Semaphore, watch};
 use zkpnet_base::common::Pause;
 use zkpnet_base::log;
-use zkpnet_ledger::{CircuitId, Digest, Incarnation, Rejection, WorkerId};
+use zkpnet_ledger::{CircuitId, Incarnation, Rejection, WorkerId};
+use zkpnet_proof::circuit::Shortcuts;
 
 /// The pause before a retry. An election takes a few seconds, and the worker should find the new
 /// leader soon after it.
@@ -206,7 +207,7 @@ impl Session {
         let work = async move {
             // The address is published right after the actor's start.
             let address = own_address.wait_for(Option::is_some).await.ok()?.clone()?;
-            let link: WorkerLink = Arc::new(move |order: Order| address.tell(order));
+            let link: WorkerLink = Arc::new(Link(address));
             let mut pause = RETRY_PAUSE;
             loop {
                 let request = Register {
@@ -312,7 +313,7 @@ impl Session {
         }
     }
 
-    fn take(&self, assignment: Assignment, points: Option<Digest>) {
+    fn take(&self, assignment: Assignment, hints: Hints) {
         let lease = (assignment.task, assignment.attempt);
         let Some(revoked) = self.held.add(lease) else { return };
         let proof_job = self.proof_job(lease);
@@ -330,7 +331,7 @@ impl Session {
                     slot = slots.acquire_owned() => slot,
                 };
                 match slot {
-                    Ok(slot) => proof_job.run(pool, assignment, points, slot, revoked).await,
+                    Ok(slot) => proof_job.run(pool, assignment, hints, slot, revoked).await,
                     // The drain has begun, so a lease that was not begun is returned.
                     Err(_) => proof_job.give_back().await,
                 }
@@ -353,13 +354,40 @@ impl Actor for Session {
     }
 }
 
+/// The session's end of the link to its coordinator.
+struct Link(Address<Session>);
+
+impl OrderSink for Link {
+    fn push(&self, order: Order) -> Result<(), AskError> {
+        self.0.tell(order)
+    }
+
+    fn push_with(&self, order: Order, shortcuts: Shortcuts) -> Result<(), AskError> {
+        self.0.tell(OrderWith(order, shortcuts))
+    }
+}
+
+#[derive(Message)]
+#[rtype(result = "()")]
+struct OrderWith(Order, Shortcuts);
+
 impl Handler<Order> for Session {
     type Result = ();
 
     fn handle(&mut self, order: Order, context: &mut Self::Context) {
+        <Self as Handler<OrderWith>>::handle(self, OrderWith(order, Shortcuts::default()), context);
+    }
+}
+
+impl Handler<OrderWith> for Session {
+    type Result = ();
+
+    fn handle(&mut self, OrderWith(order, shortcuts): OrderWith, context: &mut Self::Context) {
         match order {
-            Order::Assign(assignment) => self.take(*assignment, None),
-            Order::AssignPrepared(assignment, points) => self.take(*assignment, Some(points)),
+            Order::Assign(assignment) => self.take(*assignment, Hints { points: None, shortcuts }),
+            Order::AssignPrepared(assignment, points) => {
+                self.take(*assignment, Hints { points: Some(points), shortcuts });
+            }
             Order::Revoke { task, attempt } => {
                 // A proof in progress stops between two of its phases.
                 self.held.revoke((task, attempt));

@@ -9,8 +9,11 @@ use tokio::sync::oneshot;
 use zkpnet_base::log;
 use zkpnet_base::telemetry::trace::{self, Span, SpanKind, TraceContext};
 use zkpnet_ledger::{
-    Attempt, BodyKey, Command, FailureCause, FailureKind, Ledger, Placement, RulesVersion, TaskId,
+    Attempt, BodyKey, Circuit, Command, FailureCause, FailureKind, Ledger, Placement, RulesVersion,
+    TaskId,
 };
+use zkpnet_proof::KeyOrigin;
+use zkpnet_proof::circuit::Shortcuts;
 use zkpnet_sealing::{DataKey, OpenError, OpenInputError};
 
 /// The pause before a task whose input could not be read now returns to the queue.
@@ -89,8 +92,8 @@ async fn dispatch(
     let order = order(parts, task, attempt, span.context()).await;
     turn.take().await;
     let command = match order {
-        Ok(Some(order)) => {
-            match link.map(|link| link.push(order)) {
+        Ok(Some((order, shortcuts))) => {
+            match link.map(|link| link.push_with(order, shortcuts)) {
                 Some(Ok(())) => return,
                 Some(Err(_)) => {
                     // The registry must know this first. Otherwise the returned lease would go to
@@ -136,7 +139,7 @@ async fn order(
     task: TaskId,
     attempt: Attempt,
     span: TraceContext,
-) -> Result<Option<Order>, DispatchError> {
+) -> Result<Option<(Order, Shortcuts)>, DispatchError> {
     let find = |ledger: &Ledger| {
         let record = ledger
             .task(task)
@@ -146,9 +149,17 @@ async fn order(
         if ledger.rules() >= RulesVersion(5) && !parts.raft.accepts(Some(circuit)) {
             return Some(Err(DispatchError::KeyNotAccepted));
         }
-        Some(Ok((record.circuit.clone(), circuit.proving_key, ledger.points_for(record))))
+        let shortcuts = shortcuts(ledger, circuit);
+        Some(Ok((
+            record.circuit.clone(),
+            circuit.proving_key,
+            ledger.points_for(record),
+            shortcuts,
+        )))
     };
-    let Some((circuit, proving_key, points)) = parts.raft.with_ledger(find).transpose()? else {
+    let Some((circuit, proving_key, points, shortcuts)) =
+        parts.raft.with_ledger(find).transpose()?
+    else {
         return Ok(None);
     };
     let not_now = |error: &dyn std::error::Error| DispatchError::NotNow(error.to_string());
@@ -168,8 +179,19 @@ async fn order(
     })?;
     let assignment =
         Box::new(Assignment { task, attempt, circuit, proving_key, input, trace: Some(span) });
-    Ok(Some(match points {
+    let order = match points {
         Some(points) => Order::AssignPrepared(assignment, points),
         None => Order::Assign(assignment),
-    }))
+    };
+    Ok(Some((order, shortcuts)))
+}
+
+fn shortcuts(ledger: &Ledger, key: &Circuit) -> Shortcuts {
+    // Only the check of a ceremony compares the key with matrix C. Keys that the service made have
+    // the origin of any test key.
+    let is_of_ceremony = &*key.key_origin == KeyOrigin::Ceremony.as_str();
+    Shortcuts {
+        defers_check: is_of_ceremony && ledger.key_report(key).is_some(),
+        merges_equal_values: ledger.merges_equal_values(&key.id),
+    }
 }

@@ -11,6 +11,7 @@ use zkpnet_ledger::{
     Attempt, CircuitId, Digest, FailureCause, FleetMember, Incarnation, Placement, Rejection,
     TaskId, WorkerId,
 };
+use zkpnet_proof::circuit::Shortcuts;
 use zkpnet_proof::{CheckedProof, CircuitInput};
 
 /// Identifies a lease.
@@ -54,6 +55,13 @@ pub type WorkerLink = Arc<dyn OrderSink>;
 pub trait OrderSink: Send + Sync {
     /// Puts an order into the worker's bounded queue, or fails at once.
     fn push(&self, order: Order) -> Result<(), AskError>;
+
+    /// As [`Self::push`], with the shortcuts for an assignment's proof. They only save time, so a
+    /// link may ignore them.
+    #[doc(hidden)]
+    fn push_with(&self, order: Order, _shortcuts: Shortcuts) -> Result<(), AskError> {
+        self.push(order)
+    }
 
     /// Whether the worker is still connected, as far as this node knows.
     fn is_open(&self) -> bool {

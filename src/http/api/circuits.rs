@@ -69,6 +69,9 @@ pub struct CircuitDocument {
     pub outputs_checked: Option<bool>,
     /// False if no task of the circuit keeps its inputs, and otherwise absent.
     pub keep_inputs: Option<bool>,
+    /// True if proofs merge equal values, and otherwise absent.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub merge_equal_values: bool,
     /// What users should know about the circuit or its key.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
@@ -122,7 +125,10 @@ impl CircuitDocument {
         let lacks_names = view.circuit.generator.is_none() && view.circuit.symbols.is_none();
         let keep_inputs = circuits.map(|all| all.keeps_inputs(&view.circuit.id, None));
         let keep_inputs = keep_inputs.filter(|keeps| !keeps);
+        let merge_equal_values =
+            circuits.is_some_and(|all| all.merges_equal_values(&view.circuit.id));
         let mut own = Self { has_witness_program, version, keep_inputs, ..Self::from(view) };
+        own.merge_equal_values = merge_equal_values;
         own.warnings.extend((has_witness_program && lacks_names).then(|| UNCHECKED.to_owned()));
         if let Some(checking) = checking {
             own.check_inputs = Some(checking.choice.as_str().to_owned());

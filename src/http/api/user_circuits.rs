@@ -86,6 +86,9 @@ pub struct AddCircuitRequest {
     /// With `false`, no task of the circuit keeps its inputs, whatever its request says. This
     /// choice stays with the name too.
     pub keep_inputs: Option<bool>,
+    /// With `true`, proofs are faster if many wires have equal values, and their duration reveals
+    /// how many. This choice stays with the name too.
+    pub merge_equal_values: Option<bool>,
 }
 
 /// Add a circuit
@@ -115,7 +118,7 @@ pub(crate) async fn add(call: Call, payload: Payload) -> ApiResult {
     let Addition { id, files, choices } = call.read_json(payload, decode).await?;
     let (service, wait) = (service(&call.state)?, wait_for_check(&call.request, &call.limits));
     if !choices.is_empty() {
-        service.require_later_rules("knows `--check-inputs` and `--keep-inputs`").await?;
+        service.require_later_rules("stores the choices of a circuit's owner").await?;
     }
     let inherited = service.inherited_choice(&id);
     let circuit = match files {
@@ -142,8 +145,11 @@ fn decode_circuit(tenant: TenantId, body: Json) -> Result<Addition, FieldError> 
     let wrong = || FieldError::new("check_inputs", "must be auto, coordinator or worker");
     let choice =
         request.check_inputs.map(|it| CheckInputs::parse(&it).ok_or_else(wrong)).transpose()?;
-    let choices =
-        [choice.map(CircuitField::CheckInputs), request.keep_inputs.map(CircuitField::KeepInputs)];
+    let choices = [
+        choice.map(CircuitField::CheckInputs),
+        request.keep_inputs.map(CircuitField::KeepInputs),
+        request.merge_equal_values.map(CircuitField::MergeEqualValues),
+    ];
     let choices: Vec<_> = choices.into_iter().flatten().collect();
     let AddCircuitRequest {
         name,

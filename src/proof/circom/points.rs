@@ -40,9 +40,9 @@ pub fn points_cost(key: &Path, r1cs_bytes: Option<u64>) -> Result<Option<PointsC
     let point = header.curve.g1_bytes() as u64;
     let lists = if r1cs_bytes.is_some() { 1 } else { 2 };
     let bytes = 4 * HEAD_BYTES + 8 + (wires + lists * rows) * point;
-    // Up to five lists of points and six of scalars for the rows, four lists of points for the
-    // wires, and the constraints as they were read and as they are used.
-    let of_lists = rows * (5 * (point + 8) + 6 * 32) + wires * 4 * (point + 8);
+    // Up to five lists of points, six of scalars and four linear terms for the rows, four lists of
+    // points for the wires, and the constraints as they were read and as they are used.
+    let of_lists = rows * (5 * (point + 8) + 6 * 32 + 4 * 40) + wires * 4 * (point + 8);
     let memory_bytes = (64 << 20) + of_lists + r1cs_bytes.map_or(key_bytes, |bytes| 3 * bytes);
     Ok((!key.is_prepared()).then_some(PointsCost { bytes, memory_bytes }))
 }

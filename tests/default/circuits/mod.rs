@@ -22,6 +22,7 @@ mod prover_settings;
 mod published;
 mod responses;
 mod retries;
+mod shortcuts;
 mod sindri;
 mod store;
 mod tenants;

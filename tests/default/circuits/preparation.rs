@@ -14,7 +14,7 @@ use zkpnet_test_support::{
 };
 
 #[allow(dead_code, unreachable_pub, clippy::all)]
-mod proto {
+pub(super) mod proto {
     include!("../../../proto/zkpnet/worker/v1/worker.rs");
 
     // The generator leaves these out, because the messages have secrets.

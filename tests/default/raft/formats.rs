@@ -523,6 +523,7 @@ fn write_later(ledger: &mut Ledger, text: &mut String) {
         ("submit groups", LaterCommand::Submit { groups, fields, inputs: Vec::new() }),
         ("extend", LaterCommand::Extend(Box::new(add))),
         ("keep inputs", field(CircuitField::KeepInputs(false))),
+        ("merge equal values", field(CircuitField::MergeEqualValues(true))),
         ("submit not kept", not_kept),
         ("lose inputs", lose),
         ("circuit key", LaterCommand::AddCircuitKey(Box::new(key), id.clone())),

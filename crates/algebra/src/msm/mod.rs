@@ -6,7 +6,7 @@
 //! 1. Scalars are split into parts. Each part belongs to a multiple of the point that is cheap to
 //!    compute, and all parts share the same buckets (GLV, in `endomorphism`).
 //! 2. A counting sort fills the buckets (`buckets`).
-//! 3. Each bucket is summed with affine additions that share inversions (`sum`). The
+//! 3. Each bucket is summed with affine additions that share inversions (`fill`, `sum`). The
 //!    adder takes eight additions at a time where the processor has suitable vector instructions
 //!    (`vector`), and one at a time elsewhere (`portable`).
 //! 4. Each set of buckets is summed by rows and columns, again in batches (`reduce`).
@@ -29,6 +29,7 @@ mod builder;
 mod butterflies;
 mod digits;
 mod endomorphism;
+mod fill;
 pub mod fixed_base;
 mod parts;
 mod pippenger;
@@ -241,7 +242,8 @@ impl<C: MsmCurve> Snapshot<'_, C> {
             return C::point(&of_repeated.to_affine());
         }
         let cost = plain.cost(&lengths);
-        if LONG_COST_ONE_IN * cost >= plain.cost(&Lengths::full(*len)) {
+        let is_long = || LONG_COST_ONE_IN * cost >= plain.cost(&Lengths::full(*len));
+        if !self.bases.had_long_scalars() && is_long() {
             had_long_scalars.store(true, Ordering::Relaxed);
         }
         let tables = self.tables.as_deref().filter(|tables| tables.cost(&lengths) < cost);

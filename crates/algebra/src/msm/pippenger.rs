@@ -1,7 +1,6 @@
 //! Pippenger's bucket method: one MSM, with bases that are packed for one adder.
 
 use std::mem::size_of;
-use std::ops::Range;
 use std::sync::OnceLock;
 
 use super::At;
@@ -9,19 +8,14 @@ use super::adder::{Adder, Operand, Pair, SOURCES_MAX};
 use super::buckets::{self, Layout, Sorted};
 use super::digits::{DIGIT_BITS_MAX, DIGIT_BITS_MIN, Lengths, full_windows};
 use super::endomorphism::{Glv, make_images};
+use super::fill::{self, sum_buckets};
 use super::parts::Parts;
 use super::reduce::{groups, weighted_sums};
 use super::scalars::Scalars;
-use super::sum::{Workspace, Workspaces};
+use super::sum::Workspaces;
 use crate::curve::{Affine, Xyzz};
 use crate::wiped::Wiped;
 use crate::{MemoryBound, parallel, pool};
-
-/// The most operands that one task sums. They fill the batches of every round. Runs need more of
-/// them than pairs do, but keep few sums in the cache.
-const fn task_operands<C: Glv, A: Adder<C>>() -> usize {
-    if A::SUMS_RUNS { 32 << 10 } else { 16 << 10 }
-}
 
 /// Minimum number of buckets that one task sums by rows and columns, so that its batches are full.
 const TASK_BUCKETS: usize = 4 << 10;
@@ -55,7 +49,7 @@ const fn imaged_parts<C: Glv>(bases: usize) -> Parts {
 /// Bases without images are many, so only this many windows are sorted at a time. Each further
 /// pass over the scalars costs less time than fresh memory for all digits would.
 const WINDOWS_AT_ONCE: u32 = 4;
-/// One thread sums the buckets of a window by rows and columns. So many threads get more windows.
+/// Many threads get more windows, because each pass has steps that few threads share.
 const THREADS_PER_WINDOW: u32 = 4;
 
 /// Tables are made only if they save at least one in this many additions of an MSM.
@@ -132,7 +126,8 @@ impl<C: Glv, A: Adder<C>> Tables<C, A> {
         pause: &dyn Fn(),
     ) -> Option<Self> {
         let layout = table_layout(C::PARTS, len, bytes_max / size_of::<A::Point>() as u64)?;
-        let (parts, tables) = (layout.parts, table_count(&layout));
+        let parts = layout.parts;
+        let tables = table_count(&layout);
         let mut points = Vec::with_capacity((tables * parts.count()) as usize * len);
         let mut shifted: Vec<_> = (0..len).map(|i| A::pack_any(&base(i))).collect();
         let infinite = (0..len as u32).filter(|i| A::is_infinity(&shifted[*i as usize])).collect();
@@ -147,7 +142,8 @@ impl<C: Glv, A: Adder<C>> Tables<C, A> {
                 append_images(adder, (parts, part), &shifted, &mut points);
             }
         }
-        let (imaged, bound) = (imaged_parts::<C>(len), OnceLock::new());
+        let imaged = imaged_parts::<C>(len);
+        let bound = OnceLock::new();
         Some(Self { adder, points, bases: len, imaged, infinite, layout: Some(layout), bound })
     }
 
@@ -221,29 +217,24 @@ impl<C: Glv, A: Adder<C>> Tables<C, A> {
         pass + MemoryBound { whole: 0, each_thread: more }
     }
 
-    /// A thread may have to sum the buckets of any of the `others`.
+    /// The buckets that are reduced may be those of any of the `others`.
     fn bound_of_pass(&self, layout: &Layout, others: impl Iterator<Item = Layout>) -> MemoryBound {
-        let operands = self.bases * layout.digits();
-        // A large bucket ends the part before it, and its last chunk may be small.
-        let parts = 3 * operands / task_operands::<C, A>() + 1;
-        let of_part =
-            size_of::<A::Point>() + size_of::<Part>() + size_of::<(&Part, &mut [A::Point])>();
-        let buckets = layout.buckets() * size_of::<A::Point>() + parts * of_part;
-        let to_fill = operands.min(task_operands::<C, A>());
-        let each_thread = |layout: &Layout| {
+        let to_fill = fill::bound::<C, A>(self.bases * layout.digits(), layout.buckets());
+        let to_reduce = |layout: Layout| {
             // Each bucket is in one row and in one column.
-            let to_reduce = 2 * buckets_per_task(layout);
-            let workspace = Workspace::<C, A>::bytes_max(to_fill.max(to_reduce));
-            let groups = to_reduce / layout.buckets_per_set() * groups(layout.buckets_per_set());
-            let of_group = size_of::<u32>() + size_of::<A::Point>() + size_of::<Xyzz<C::Field>>();
-            workspace + (to_reduce * size_of::<Operand>() + groups * of_group) as u64
+            let operands = 2 * buckets_per_task(&layout);
+            let groups = operands / layout.buckets_per_set() * groups(layout.buckets_per_set());
+            let sums = fill::bound::<C, A>(operands, groups);
+            let of_group = size_of::<u32>() + size_of::<Xyzz<C::Field>>();
+            let lists = (operands * size_of::<Operand>() + groups * of_group) as u64;
+            (sums.whole + lists, sums.each_thread)
         };
         // Shorter scalars may have wider digits and therefore larger sets of buckets. A task takes
         // whole sets. The buckets of all sets then take fewer bytes than the digits of long
         // scalars, which are counted here.
-        let widest = others.map(|layout| each_thread(&layout)).max();
-        let each_thread = widest.unwrap_or_else(|| each_thread(layout));
-        buckets::sort_bound(layout, self.bases) + MemoryBound { whole: buckets as u64, each_thread }
+        let (of_task, workspace) = others.map(to_reduce).fold(to_reduce(*layout), Ord::max);
+        let each_thread = of_task + workspace.max(to_fill.each_thread);
+        buckets::sort_bound(layout, self.bases) + MemoryBound { each_thread, ..to_fill }
     }
 
     /// Computes Σ s_i P_i.
@@ -279,9 +270,7 @@ impl<C: Glv, A: Adder<C>> Tables<C, A> {
         append: &mut dyn FnMut(&Xyzz<C::Field>),
     ) {
         let sums = parallel::map(buckets.chunks(buckets_per_task(layout)), |buckets| {
-            workspaces.enter(|workspace| {
-                weighted_sums(self.adder, workspace, buckets, layout.buckets_per_set())
-            })
+            weighted_sums(self.adder, workspaces, buckets, layout.buckets_per_set())
         });
         for sums in sums.rev() {
             sums.iter().rev().for_each(&mut *append);
@@ -290,47 +279,7 @@ impl<C: Glv, A: Adder<C>> Tables<C, A> {
 
     /// Sums the members of every bucket.
     pub(super) fn fill(&self, sorted: &Sorted, workspaces: &Workspaces<C, A>) -> Wiped<A::Point> {
-        let parts = parts(&sorted.counts, task_operands::<C, A>());
-        let mut buckets = Wiped::large_blanks(A::INFINITY, sorted.counts.len());
-        let mut chunks = Wiped::blanks(A::INFINITY, parts.iter().filter(|part| part.chunk).count());
-        let mut tasks = Vec::with_capacity(parts.len());
-        let (mut rest, mut rest_of_chunks, mut done) = (&mut buckets[..], &mut chunks[..], 0);
-        for part in &parts {
-            let sums = if part.chunk {
-                let (sum, rest) = std::mem::take(&mut rest_of_chunks).split_at_mut(1);
-                rest_of_chunks = rest;
-                sum
-            } else {
-                let from_here = &mut std::mem::take(&mut rest)[part.buckets.start - done..];
-                let (sums, after) = from_here.split_at_mut(part.buckets.len());
-                (rest, done) = (after, part.buckets.end);
-                sums
-            };
-            tasks.push((part, sums));
-        }
-        parallel::each(tasks, |(part, sums)| {
-            let operands = &sorted.operands[part.operands.clone()];
-            let counts = if part.chunk {
-                &[operands.len() as u32]
-            } else {
-                &sorted.counts[part.buckets.clone()]
-            };
-            workspaces.enter(|workspace| {
-                workspace.sum_groups(self.adder, &self.points, operands, counts, sums)
-            });
-        });
-        self.join(&parts, &chunks, &mut buckets);
-        buckets
-    }
-
-    /// Adds the sums of the chunks of large buckets.
-    fn join(&self, parts: &[Part], chunks: &[A::Point], buckets: &mut [A::Point]) {
-        for (part, chunk) in parts.iter().filter(|part| part.chunk).zip(chunks) {
-            let bucket = &mut buckets[part.buckets.start];
-            let of = |point: &A::Point| Xyzz::from_affine(&A::unpack(point));
-            let sum = of(bucket).add(&of(chunk)).to_affine();
-            *bucket = if sum.is_infinity() { A::INFINITY } else { A::pack(&sum) };
-        }
+        sum_buckets(self.adder, &self.points, sorted, workspaces)
     }
 }
 
@@ -346,7 +295,8 @@ fn table_count(layout: &Layout) -> u32 {
 
 /// Doubles each point of a batch so many times.
 fn double<C: Glv, A: Adder<C>>(adder: A, points: &mut [A::Point], times: u32) {
-    let (mut scratch, mut sums) = (A::scratch(), points.to_vec());
+    let mut scratch = A::scratch();
+    let mut sums = points.to_vec();
     let mut pairs = Vec::with_capacity(points.len());
     for _ in 0..times {
         let finite = (0..).zip(&*points).filter(|(_, point)| !A::is_infinity(point));
@@ -373,36 +323,6 @@ fn append_images<C: Glv, A: Adder<C>>(
         let tasks = points[first..].chunks_mut(TASK_IMAGES);
         parallel::each(tasks, |points| make_images(adder, parts, part, points));
     }
-}
-
-/// The work of one task: whole buckets, or a chunk of a large one.
-struct Part {
-    operands: Range<usize>,
-    buckets: Range<usize>,
-    chunk: bool,
-}
-
-/// Divides the buckets into parts of at most `size` operands.
-fn parts(counts: &[u32], size: usize) -> Vec<Part> {
-    let mut parts = Vec::new();
-    let (mut operands, mut buckets) = (0..0, 0..0);
-    for (bucket, count) in counts.iter().enumerate() {
-        let (first, end) = (operands.end, operands.end + *count as usize);
-        if end - operands.start > size {
-            parts.push(Part { operands, buckets, chunk: false });
-            (operands, buckets) = (first..first, bucket..bucket);
-        }
-        (operands.end, buckets.end) = (end, bucket + 1);
-        if operands.len() > size {
-            for start in operands.step_by(size) {
-                let operands = start..end.min(start + size);
-                parts.push(Part { operands, buckets: buckets.clone(), chunk: true });
-            }
-            (operands, buckets) = (end..end, bucket + 1..bucket + 1);
-        }
-    }
-    parts.push(Part { operands, buckets, chunk: false });
-    parts
 }
 
 /// The cheapest layout with tables of at most `points_max` points, for `bases` scalars of full

@@ -7,7 +7,9 @@
 //! square root of the number of buckets.
 
 use super::adder::{Adder, Operand};
-use super::sum::Workspace;
+use super::buckets::Sorted;
+use super::fill::sum_buckets;
+use super::sum::Workspaces;
 use crate::curve::{Curve, Xyzz};
 use crate::wiped::Wiped;
 
@@ -27,7 +29,7 @@ fn shape(buckets_per_set: usize) -> (usize, usize, u32) {
 /// The weighted sum of each set of buckets, in order.
 pub(super) fn weighted_sums<C: Curve, A: Adder<C>>(
     adder: A,
-    workspace: &mut Workspace<C, A>,
+    workspaces: &Workspaces<C, A>,
     buckets: &[A::Point],
     buckets_per_set: usize,
 ) -> Wiped<Xyzz<C::Field>> {
@@ -53,8 +55,7 @@ pub(super) fn weighted_sums<C: Curve, A: Adder<C>>(
         (1..=rows).for_each(|row| group(&mut (row * columns..(row + 1) * columns)));
         (1..columns).for_each(|column| group(&mut (0..rows).map(|row| row * columns + column)));
     }
-    let mut sums = Wiped::blanks(A::INFINITY, counts.len());
-    workspace.sum_groups(adder, buckets, &operands, &counts, &mut sums);
+    let sums = sum_buckets(adder, buckets, &Sorted { operands, counts }, workspaces);
     let mut weighted = Wiped::with_capacity(Xyzz::INFINITY, sets);
     for sums in sums.chunks(groups(buckets_per_set)) {
         let (rows, columns) = sums.split_at(rows);

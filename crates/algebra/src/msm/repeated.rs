@@ -1,6 +1,8 @@
 //! Adds the points of equal scalars before they are multiplied.
 //!
 //! In a circuit that compares bytes, nearly all long values are inverses of a few small numbers.
+//! These are always merged. Values of hashes repeat where a witness leaves a part of its circuit
+//! unused, such as the levels of a sparse Merkle tree. These are merged only on request.
 
 use super::adder::{Adder, Operand};
 use super::buckets::Sorted;
@@ -17,11 +19,14 @@ use crate::wiped::Wiped;
 const LONG_BITS: u8 = 128;
 /// Fewer long scalars are not worth an MSM of their own.
 const LONG_MIN: usize = 1 << 10;
-/// More long scalars come from hashes, which do not repeat. With this share, the work also stays
-/// within the memory of the main MSM.
+/// More long scalars come from hashes.
 const LONG_ONE_IN: usize = 8;
+/// With at most one group for so many wires, the work stays within the memory of the main MSM.
+const GROUP_ONE_IN: usize = 16;
+/// Groups with more members than this count as equally large.
+const MEMBERS_MAX: usize = 64;
 
-/// The sum for the long values of wires, if most of them repeat. They then count as zero.
+/// The sum for the long values of wires that repeat. They then count as zero.
 pub(super) fn take<C: Glv, A: Adder<C>>(
     tables: &Tables<C, A>,
     scalars: &mut Scalars<'_>,
@@ -40,12 +45,13 @@ pub(super) fn take<C: Glv, A: Adder<C>>(
     sum
 }
 
-/// The operands for each magnitude, and the magnitudes.
+/// The operands for each magnitude that is merged, and these magnitudes.
 fn groups<C: Glv>(scalars: &Scalars<'_>) -> Option<(Sorted, Wiped<Integer>)> {
     let Scalars { values, bits } = scalars;
     let wires = &bits[..values.len() - values.rest.len()];
     let count = wires.iter().filter(|bits| **bits > LONG_BITS).count();
-    if !(LONG_MIN..wires.len() / LONG_ONE_IN).contains(&count) {
+    let are_few = count < wires.len() / LONG_ONE_IN;
+    if count < LONG_MIN || !(are_few || values.merges_equal_values) {
         return None;
     }
     // Some bits of the magnitude, and then the base. Other magnitudes with these bits only split
@@ -55,20 +61,33 @@ fn groups<C: Glv>(scalars: &Scalars<'_>) -> Option<(Sorted, Wiped<Integer>)> {
         keys.push(values.signed::<C>(base).magnitude[1] << 32 | base as u64);
     }
     keys.sort_unstable();
-    let mut operands = Wiped::with_capacity(Operand::default(), count);
-    let (mut counts, mut magnitudes) =
-        (Wiped::with_capacity(0, count / 2), Wiped::with_capacity([0; 4], count / 2));
-    for base in keys.iter().map(|key| *key as u32) {
-        let scalar = values.signed::<C>(base as usize);
-        if magnitudes.last() != Some(&scalar.magnitude) {
-            if magnitudes.len() == count / 2 {
-                return None;
-            }
-            magnitudes.push(scalar.magnitude);
-            counts.push(0);
+    let scalar = |key: &u64| values.signed::<C>(*key as u32 as usize);
+    let are_equal =
+        |a: &u64, b: &u64| a >> 32 == b >> 32 && scalar(a).magnitude == scalar(b).magnitude;
+    let mut by_members = Wiped::blanks(0, MEMBERS_MAX + 1);
+    keys.chunk_by(are_equal).for_each(|group| by_members[group.len().min(MEMBERS_MAX)] += 1);
+    let groups_from = |members: usize| by_members[members..].iter().sum::<usize>();
+    let members_min = if are_few && groups_from(1) <= count / 2 {
+        1
+    } else if values.merges_equal_values {
+        (2..=MEMBERS_MAX).find(|members| groups_from(*members) <= wires.len() / GROUP_ONE_IN)?
+    } else {
+        return None;
+    };
+    let merged = || keys.chunk_by(are_equal).filter(|group| group.len() >= members_min);
+    let members: usize = merged().map(<[u64]>::len).sum();
+    if members < LONG_MIN {
+        return None;
+    }
+    let mut operands = Wiped::with_capacity(Operand::default(), members);
+    let mut counts = Wiped::with_capacity(0, groups_from(members_min));
+    let mut magnitudes = Wiped::with_capacity([0; 4], groups_from(members_min));
+    for group in merged() {
+        magnitudes.push(scalar(&group[0]).magnitude);
+        counts.push(group.len() as u32);
+        for key in group {
+            operands.push(Operand::new(*key as u32, scalar(key).negative));
         }
-        *counts.last_mut()? += 1;
-        operands.push(Operand::new(base, scalar.negative));
     }
     Some((Sorted { operands, counts }, magnitudes))
 }

@@ -23,6 +23,9 @@ pub struct ScalarView<'a> {
     /// The indices of the next scalars.
     pub listed: &'a [u32],
     pub rest: &'a [Integer],
+    /// Whether equal values are merged even among many long ones. The time then reveals how many
+    /// of those are equal.
+    pub merges_equal_values: bool,
 }
 
 /// Reads a little-endian integer.

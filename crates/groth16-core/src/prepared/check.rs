@@ -7,6 +7,9 @@
 //! The scalars of a list are the powers of a random number. If a point is wrong, the two sums
 //! differ by a polynomial that is not zero, because all points are in the group of prime order. Its
 //! degree is below 2^32, so a wrong key passes with a probability below 2^-220.
+//!
+//! Wires that linear constraints define get the values that follow from the others. The points need
+//! only be right for such values, because every valid witness has them.
 
 use ark_ec::AffineRepr;
 use ark_ff::{AdditiveGroup, Field, UniformRand};
@@ -20,13 +23,16 @@ use crate::curves::{Engine, integer};
 use crate::domain::Domain;
 use crate::lists::{msm, read_section};
 use crate::progress::Watch;
+use crate::r1cs::linear::{Defined, Definitions};
 use crate::r1cs::terms::{Entry, Source, Weights};
 use crate::zkey::check::{KeyFile, entries};
 use crate::{LoadError, PointChecks};
 
-/// The memory that [`check`] takes for each element of the domain, in bytes: four lists of scalars,
-/// the tables, a list in vectors, and flags.
-pub(crate) const BYTES_PER_ROW: u64 = 4 * 32 + 32 + 40 + 4;
+/// The memory that [`check`] takes for each element of the domain, in bytes: five lists of scalars,
+/// the tables, a list in vectors, and flags. The linear constraints take no more, and go before.
+pub(crate) const BYTES_PER_ROW: u64 = 5 * 32 + 32 + 40 + 4;
+/// The same for each wire, to find the defined ones.
+pub(crate) const BYTES_PER_WIRE: u64 = 12;
 
 /// The points that [`check`] counts as progress.
 pub const fn points_to_check(key: &ZkeyHeader, preparation: Preparation) -> usize {
@@ -36,7 +42,7 @@ pub const fn points_to_check(key: &ZkeyHeader, preparation: Preparation) -> usiz
 
 /// Checks the prepared parts of a key, if it has any. Its other parts must have been checked.
 pub fn check<E: Engine>(
-    source: Option<&mut Source<'_>>,
+    mut source: Option<&mut Source<'_>>,
     file: &mut KeyFile<'_>,
     watch: Watch<'_>,
 ) -> Result<(), LoadError> {
@@ -51,15 +57,18 @@ pub fn check<E: Engine>(
         return Err(LoadError::PreparedWithConstraints);
     }
     let ZkeyHeader { wires, public_signals, domain: size, .. } = *file.header();
-    let domain = Domain::new(size as usize, Instructions::Best).ok_or(LoadError::TooLarge)?;
     let random = |len: u32| Weights::new(E::ScalarField::rand(&mut OsRng), len as usize + 1);
-    let mut check = Check::<E> { source, domain, wires: random(wires), watch, total: E::G1::ZERO };
-    // The constant 1 has the first power, because the other lists have no constant term either.
-    let of_wires = random_integers(&check.wires);
+    let mut values = Wires { free: random(wires), defined: Defined::default() };
+    if let Some(source) = source.as_deref_mut().filter(|_| preparation.has_c) {
+        let definitions = Definitions::find(source, watch)?;
+        values.defined = definitions.values(wires as usize, |wire| values.generic(wire));
+    }
+    let domain = Domain::new(size as usize, Instructions::Best).ok_or(LoadError::TooLarge)?;
+    let mut check = Check::<E> { source, domain, wires: values, watch, total: E::G1::ZERO };
+    let of_wires = |wire| integer(check.wires.get(wire));
     check.total += summed::<E>(file.prepared_part(PreparedPart::Wires)?, watch, &of_wires)?;
     let private = |place| of_wires(place + public_signals as usize + 1);
     let of_l = summed::<E>(file.part(Part::L)?, watch, &private)?;
-    drop(of_wires);
     let h = check.quotient(file, preparation, [random(size), random(size)])?;
     let scalars = check.domain.numerator_from_quotient(h);
     let of_h = |odd_root| scalars[check.domain.place_of(odd_root)].integer();
@@ -69,8 +78,23 @@ pub fn check<E: Engine>(
     Err(LoadError::Inconsistent { what: "its prepared points do not follow from the others" })
 }
 
-fn random_integers<F: ark_ff::PrimeField>(weights: &Weights<F>) -> impl Fn(usize) -> Integer {
-    |place| integer(weights.get(place + 1))
+/// A random value for each wire.
+struct Wires<F> {
+    free: Weights<F>,
+    defined: Defined<F>,
+}
+
+impl<F: Field> Wires<F> {
+    /// These values satisfy the linear constraints that define wires.
+    fn get(&self, wire: usize) -> F {
+        self.defined.get(wire).unwrap_or_else(|| self.generic(wire))
+    }
+
+    /// These values satisfy no constraint. The constant 1 has the first power, because the other
+    /// lists have no constant term either.
+    fn generic(&self, wire: usize) -> F {
+        self.free.get(wire + 1)
+    }
 }
 
 /// The sum of a list times the scalars. Checks that each point is in its group.
@@ -90,8 +114,7 @@ fn summed<E: Engine>(
 struct Check<'a, 'b, E: Engine> {
     source: Option<&'a mut Source<'b>>,
     domain: Domain<E::Fr>,
-    /// The random value of each wire, after a leading 1.
-    wires: Weights<E::ScalarField>,
+    wires: Wires<E::ScalarField>,
     watch: Watch<'a>,
     /// The sum over the prepared lists so far.
     total: E::G1,
@@ -120,7 +143,7 @@ impl<E: Engine> Check<'_, '_, E> {
         let mut h = self.list(file, PreparedPart::Rows, &of_rows, |it| a[it] || b[it])?;
         let [a, b] = [self.used(file, 0, Terms::All)?, self.used(file, 1, Terms::All)?];
         let c = if has_c {
-            let mut c = self.rows(file, 2, Terms::All)?;
+            let mut c = self.rows(file, 2, Terms::All, Wires::get)?;
             let linear = c.iter_mut().enumerate().filter(|(place, _)| !(a[*place] && b[*place]));
             linear.for_each(|(_, c)| *c = Scalar::ZERO);
             c
@@ -131,8 +154,8 @@ impl<E: Engine> Check<'_, '_, E> {
         drop(c);
         for (matrix, other) in [(0, Terms::All), (1, left[0])] {
             if constants[matrix] {
-                let x = self.rows(file, matrix, Terms::Constants)?;
-                let y = self.rows(file, 1 - matrix, other)?;
+                let x = self.rows(file, matrix, Terms::Constants, Wires::get)?;
+                let y = self.rows(file, 1 - matrix, other, Wires::get)?;
                 self.with_derivative(&mut h, &x, |place| y[place])?;
                 self.with_derivative(&mut h, &y, |place| x[place])?;
             }
@@ -189,7 +212,8 @@ impl<E: Engine> Check<'_, '_, E> {
         matrix: usize,
         terms: Terms,
     ) -> Result<Vec<bool>, LoadError> {
-        Ok(self.rows(file, matrix, terms)?.iter().map(|it| it.words() != [0; 4]).collect())
+        let rows = self.rows(file, matrix, terms, Wires::generic)?;
+        Ok(rows.iter().map(|row| row.words() != [0; 4]).collect())
     }
 
     /// A matrix times the random values of the wires.
@@ -198,6 +222,7 @@ impl<E: Engine> Check<'_, '_, E> {
         file: &mut KeyFile<'_>,
         wanted: usize,
         terms: Terms,
+        value_of: fn(&Wires<E::ScalarField>, usize) -> E::ScalarField,
     ) -> Result<Vec<E::Fr>, LoadError> {
         let mut values = vec![<E::Fr as Scalar>::ZERO; self.domain.size()];
         let (domain, wires) = (&self.domain, &self.wires);
@@ -207,7 +232,7 @@ impl<E: Engine> Check<'_, '_, E> {
                 _ if matrix != wanted => return,
                 (Terms::Variables, 0) | (Terms::Constants, 1..) => return,
                 (Terms::Constants, 0) => E::ScalarField::ONE,
-                _ => wires.get(wire + 1),
+                _ => value_of(wires, wire),
             };
             values[domain.place_of_row(row)] += Scalar::from_prime(value * factor);
         })?;

@@ -22,6 +22,7 @@ use crate::lists::{chunk_len, geometric, read_list};
 use crate::points::to_zkey;
 use crate::progress::{KeygenPhase, KeygenProgress, Stop, Watch};
 use crate::r1cs::Constraints;
+use crate::r1cs::linear::Definitions;
 use crate::r1cs::terms::Source;
 use crate::zkey::check::{KeyFile, check_curve, check_lists, compare_sizes};
 use crate::zkey::coefficients;
@@ -111,7 +112,8 @@ impl Job<'_> {
         let domain = Domain::new(size, self.instructions).ok_or(LoadError::TooLarge)?;
         let constants = [0, 1].map(|matrix| constraints.constants::<E::Fr>(matrix, &domain));
         let has_many = |constants: &Vec<E::Fr>| {
-            constants.iter().filter(|it| is_small::<E>(it)).count() * CONSTANT_ONE_IN >= size
+            constants.iter().filter(|constant| is_small::<E>(constant)).count() * CONSTANT_ONE_IN
+                >= size
         };
         let folded = self.constants.unwrap_or(constants.each_ref().map(has_many));
         let preparation = Preparation { constants: folded, has_c: self.r1cs.is_some() };
@@ -119,7 +121,10 @@ impl Job<'_> {
         watch.progress.expect(ntt * Transposed::<E>::butterflies(size.ilog2()));
         watch.progress.enter(KeygenPhase::Points);
         let transposed = Transposed::new(size.ilog2(), self.instructions, watch);
-        let converter = Converter::<E> { constraints, domain, transposed, preparation };
+        let find = |r1cs| Definitions::find(&mut Source::Loaded(r1cs), watch);
+        let definitions = self.r1cs.map(find).transpose()?;
+        let converter =
+            Converter::<E> { constraints, definitions, domain, transposed, preparation };
         let lists = converter.lists(key, &constants)?.map(|points| to_zkey(&points));
         watch.progress.enter(KeygenPhase::Finished);
         Ok(PreparedPoints { preparation, lists })
@@ -150,6 +155,7 @@ fn is_small<E: Engine>(constant: &E::Fr) -> bool {
 
 struct Converter<'a, E: Engine> {
     constraints: Constraints<E::ScalarField>,
+    definitions: Option<Definitions<E::ScalarField>>,
     domain: Domain<E::Fr>,
     transposed: Transposed<'a, E>,
     preparation: Preparation,
@@ -188,7 +194,30 @@ impl<E: Engine> Converter<'_, E> {
         if has_c {
             self.fold(&mut wires, 2, 0, &std::mem::take(&mut products))?;
         }
+        self.eliminate(&mut wires)?;
         Ok([wires.iter().map(E::Group1::coordinates_to_ark).collect(), rows, products])
+    }
+
+    /// Moves the point of each wire that a linear constraint defines to the wires of its value.
+    fn eliminate(
+        &self,
+        wires: &mut [Affine<<E::Group1 as Group>::Field>],
+    ) -> Result<(), LoadError> {
+        for round in self.definitions.iter().flat_map(Definitions::rounds) {
+            let mut round = round.peekable();
+            while round.peek().is_some() {
+                let mut points = Vec::new();
+                let mut terms = Vec::new();
+                for (point, (wire, value)) in (0..).zip(round.by_ref().take(chunk_len())) {
+                    let own = std::mem::replace(&mut wires[wire as usize], Affine::INFINITY);
+                    points.push(E::Group1::coordinates_to_ark(&own));
+                    let term = |&(sum, factor)| Term { point, sum, scalar: integer(factor) };
+                    terms.extend(value.iter().map(term));
+                }
+                self.transposed.batched.accumulate(wires, &points, &terms)?;
+            }
+        }
+        Ok(())
     }
 
     /// The points for the values of n² h, and the points for the values of c in the term −Dc.

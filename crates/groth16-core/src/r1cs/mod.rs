@@ -1,5 +1,6 @@
 //! The constraints of a circuit, ready to be multiplied by witnesses.
 
+pub(crate) mod linear;
 mod row_products;
 pub mod terms;
 
@@ -28,6 +29,15 @@ pub struct Constraints<F> {
     constraints: usize,
     public_signals: usize,
     wires: usize,
+}
+
+/// The rows whose products are compared with matrix C.
+#[derive(Clone, Copy)]
+pub(crate) enum CheckedRows {
+    All,
+    /// Those without terms in A or in B.
+    Linear,
+    None,
 }
 
 impl<F: Element> Constraints<F> {
@@ -87,17 +97,19 @@ impl<F: Element> Constraints<F> {
         (ends + size_of::<Term>() * terms + coefficients) as u64
     }
 
-    /// The rows of A·w and B·w in the order of the domain, or the first constraint that the witness
-    /// w does not satisfy. `without_constants` leaves out those of A and of B. The third list is
-    /// A·w times B·w. It is empty unless `wants_c`.
-    pub fn rows<V: Scalar<Prime = F>>(
+    /// The rows of A·w and B·w in the order of the domain, or the first checked constraint that the
+    /// witness w does not satisfy. `without_constants` leaves out those of A and of B. The third
+    /// list is A·w times B·w. It is empty unless `wants_c`.
+    pub(crate) fn rows<V: Scalar<Prime = F>>(
         &self,
         domain: &Domain<V>,
         witness: &Witness,
         without_constants: [bool; 2],
         wants_c: bool,
+        checked: CheckedRows,
     ) -> Result<[Wiped<V>; 3], usize> {
-        let (rows, failed) = self.multiply(domain, witness.values(), without_constants, wants_c);
+        let (rows, failed) =
+            self.multiply(domain, witness.values(), without_constants, wants_c, checked);
         failed.map_or(Ok(rows), Err)
     }
 
@@ -108,7 +120,7 @@ impl<F: Element> Constraints<F> {
         values: &[[u8; 32]],
         without_constants: [bool; 2],
     ) -> [Wiped<V>; 3] {
-        self.multiply(domain, values, without_constants, true).0
+        self.multiply(domain, values, without_constants, true, CheckedRows::None).0
     }
 
     fn multiply<V: Scalar<Prime = F>>(
@@ -117,6 +129,7 @@ impl<F: Element> Constraints<F> {
         witness: &[[u8; 32]],
         without_constants: [bool; 2],
         wants_c: bool,
+        checked: CheckedRows,
     ) -> ([Wiped<V>; 3], Option<usize>) {
         let products = RowProducts::<V>::new(&self.coefficients, witness);
         let of_row = |row: usize| -> ([F; 3], bool) {
@@ -130,12 +143,17 @@ impl<F: Element> Constraints<F> {
             }
             let terms = |matrix: usize| self.matrices[matrix].row(row);
             let (a, b) = (products.evaluate(terms(0)), products.evaluate(terms(1)));
-            let c = if self.has_c || wants_c { products.product(&a, &b) } else { F::ZERO };
+            let is_checked = match checked {
+                CheckedRows::All => self.has_c,
+                CheckedRows::Linear => self.has_c && (terms(0).is_empty() || terms(1).is_empty()),
+                CheckedRows::None => false,
+            };
+            let c = if is_checked || wants_c { products.product(&a, &b) } else { F::ZERO };
             let mut values = [a, b, c];
             for matrix in (0..2).filter(|matrix| without_constants[*matrix]) {
                 products.remove_constants(&mut values[matrix], terms(matrix));
             }
-            (values, !self.has_c || products.evaluate(terms(2)) == c)
+            (values, !is_checked || products.evaluate(terms(2)) == c)
         };
         let lens = [true, true, wants_c].map(|is_wanted| usize::from(is_wanted) * domain.size());
         let mut rows = lens.map(|len| Wiped::large_blanks(V::ZERO, len));

@@ -2,20 +2,21 @@
 
 use std::io::Cursor;
 use std::ops::Range;
+use std::time::Duration;
 
 use ark_ec::AffineRepr;
 use rand_core::RngCore;
-use zkpnet_algebra::Instructions;
+use zkpnet_algebra::{Instructions, MemoryBound};
 use zkpnet_ceremony::KeyCheck;
 use zkpnet_circom::{
     Curve, Matrix, Part, Preparation, PreparedPart, R1cs, R1csFile, Term, Witness, Zkey,
 };
-use zkpnet_groth16_core::points::{Element, Point, write_zkey};
+use zkpnet_groth16_core::points::{Element, Point, from_zkey, write_zkey};
 use zkpnet_groth16_core::prepared::convert::Job;
 use zkpnet_groth16_core::progress::Watch;
 use zkpnet_groth16_core::{
-    KeygenPhase, KeygenProgress, LoadError, PointChecks, Proof, ProveError, Prover, Stop, TestKeys,
-    memory_to_prove_with, prepare,
+    KeygenPhase, KeygenProgress, LoadError, PointChecks, Proof, ProveError, Prover, Shortcuts,
+    Stop, TestKeys, memory_to_prove_with, prepare,
 };
 use zkpnet_test_keys::{key, open, own_key, r1cs, rng, small_circuit, witness};
 
@@ -270,6 +271,78 @@ fn only_small_constants_are_folded() {
         let r1cs = R1cs { coefficients, ..r1cs.clone() };
         let key = prepared(None, &own_key(&r1cs), None);
         assert_eq!(open(&key).preparation().unwrap().unwrap().constants, [is_folded; 2]);
+    }
+}
+
+/// With the public input x = 2: u = 2x, v = u + x, d = v − u − x, d·u = z and v·v = s. Only the
+/// linear constraints make d zero. The last wire, t = s + u, occurs in no product.
+fn with_linear_constraints() -> (R1cs, Witness) {
+    let [x, u, v, d, z, s, t] = [1, 2, 3, 4, 5, 6, 7];
+    let plus = |wire| Term { wire, coefficient: 0 };
+    let minus = |wire| Term { wire, coefficient: 1 };
+    let rows = [
+        [vec![plus(d)], vec![plus(u)], vec![plus(z)]],
+        [vec![], vec![], vec![plus(u), plus(x), minus(v)]],
+        [vec![plus(v)], vec![plus(v)], vec![plus(s)]],
+        [vec![], vec![], vec![plus(x), minus(u), plus(x)]],
+        [vec![], vec![], vec![plus(v), minus(u), minus(x), minus(d)]],
+        [vec![], vec![], vec![plus(s), plus(u), minus(t)]],
+    ];
+    let mut matrices = <[Matrix; 3]>::default();
+    for row in rows {
+        matrices.iter_mut().zip(row).for_each(|(matrix, terms)| matrix.push(terms));
+    }
+    let r1cs = R1cs { wires: 8, public_inputs: 1, matrices, ..mixed_on(Curve::Bn254, 0).0 };
+    let value = |value: u8| std::array::from_fn(|place| if place == 0 { value } else { 0 });
+    (r1cs, Witness::new(Curve::Bn254, [1, 2, 4, 6, 0, 0, 36, 40].map(value).to_vec()).unwrap())
+}
+
+#[test]
+fn wires_that_linear_constraints_define_have_no_points_and_the_proof_is_the_same() {
+    let (r1cs, witness) = with_linear_constraints();
+    let ordinary = own_key(&r1cs);
+    let key = prepared(Some(&r1cs), &ordinary, None);
+    let wires = section(&key, PreparedPart::Wires as u32);
+    let infinite = key[wires.clone()].chunks(64).map(|point| point == [0; 64]);
+    // No constraint has the constant 1.
+    assert_eq!(Vec::from_iter(infinite), [true, false, true, true, true, false, false, true]);
+    let expected = proof(&unchecked(Some(&r1cs), &ordinary), &witness).unwrap();
+    assert_eq!(proof(&checked(Some(&r1cs), &key).unwrap(), &witness), Ok(expected.clone()));
+
+    // Earlier releases leave these wires their points. Any point may move from x to u = 2x.
+    let with_points = |factors: [i64; 2]| {
+        let mut key = key.clone();
+        for (point, factor) in key[wires.clone()].chunks_mut(64).skip(1).zip(factors) {
+            let old: ark_bn254::G1Affine = from_zkey(point, true).unwrap();
+            let new = old + ark_bn254::G1Affine::generator() * ark_bn254::Fr::from(factor);
+            let mut bytes = Vec::new();
+            write_zkey(&ark_bn254::G1Affine::from(new), &mut bytes);
+            point.copy_from_slice(&bytes);
+        }
+        checked(Some(&r1cs), &key)
+    };
+    assert_eq!(proof(&with_points([-2, 1]).unwrap(), &witness), Ok(expected));
+    assert!(matches!(with_points([-1, 1]).err(), Some(LoadError::Inconsistent { .. })));
+}
+
+#[test]
+fn a_deferred_check_gives_the_same_proof_and_names_the_same_constraint() {
+    let (r1cs, witness) = with_linear_constraints();
+    let ordinary = own_key(&r1cs);
+    for key in [prepared(Some(&r1cs), &ordinary, None), ordinary] {
+        let prover = unchecked(Some(&r1cs), &key);
+        // The constant 1 stays, so the first case is the right witness.
+        for wrong in 0..r1cs.wires as usize {
+            let mut values = witness.values().to_vec();
+            values[wrong][0] += u8::from(wrong > 0);
+            let witness = Witness::new(Curve::Bn254, values).unwrap();
+            let shortcuts = Shortcuts { defers_check: true, ..Shortcuts::default() };
+            let (any, stop) = (MemoryBound::ANY, Stop::new());
+            let made =
+                prover.prove_with(&witness, &mut rng(), &any, shortcuts, &stop, &|| Duration::ZERO);
+            assert_eq!(made.is_ok(), wrong == 0);
+            assert_eq!(made.map(|(proof, _)| proof), proof(&prover, &witness), "wire {wrong}");
+        }
     }
 }
 

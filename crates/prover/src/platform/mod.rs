@@ -1,4 +1,4 @@
-//! All that differs between targets: the clocks, allocator, cache and built-in circuits.
+//! All that differs between targets: the clocks, allocator, cache, tables and built-in circuits.
 //!
 //! Files and the environment need nothing here. Without an operating system, the standard library
 //! fails to open any path, and finds no variable.
@@ -7,4 +7,9 @@
 #[cfg_attr(target_arch = "wasm32", path = "wasm32.rs")]
 mod target;
 
+#[cfg(not(target_arch = "wasm32"))]
+mod tables;
+
+#[cfg(not(target_arch = "wasm32"))]
+pub(crate) use self::tables::Tables;
 pub(crate) use self::target::*;

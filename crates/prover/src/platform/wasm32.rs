@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use zeroize::Zeroizing;
 use zkpnet_circom::{R1cs, Witness};
+use zkpnet_groth16_core::Prover;
 
 /// The blinding then depends only on the random bytes, the key and the witness.
 pub(crate) const fn unix_time() -> Duration {
@@ -19,6 +20,27 @@ pub(crate) const fn make_way_for(_bytes: u64) {}
 
 pub(crate) const fn user_cache() -> Option<zkpnet_witness::CodeCache> {
     None
+}
+
+/// There is no thread that could make tables.
+pub(crate) struct Tables;
+
+impl Tables {
+    pub(crate) const fn new(_budget: u64) -> Self {
+        Self
+    }
+
+    pub(crate) const fn add(&self, _: &Prover) {}
+
+    pub(crate) fn make_way_for(&self, _: impl FnOnce() -> u64) {}
+
+    pub(crate) const fn evict(&self) -> bool {
+        false
+    }
+
+    pub(crate) const fn begin_proof(&self, _: &Prover) -> &Self {
+        self
+    }
 }
 
 pub(crate) enum BuiltIn {}

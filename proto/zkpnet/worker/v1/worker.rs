@@ -101,6 +101,13 @@ pub struct Assignment {
     /// none. If anything fails with them, the worker proves with the key alone.
     #[prost(bytes = "vec", tag = "7")]
     pub points: ::prost::alloc::vec::Vec<u8>,
+    /// The key was verified against the constraints, so a wrong witness cannot give a valid proof. The
+    /// worker need not check the constraints unless the proof fails its verification.
+    #[prost(bool, tag = "8")]
+    pub defers_check: bool,
+    /// The circuit's owner accepts that the proof's duration reveals how many wires are equal.
+    #[prost(bool, tag = "9")]
+    pub merges_equal_values: bool,
     /// Secret: must not be logged, and must be wiped after use.
     #[prost(oneof = "assignment::Input", tags = "4, 6")]
     pub input: ::core::option::Option<assignment::Input>,

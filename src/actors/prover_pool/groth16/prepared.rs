@@ -13,7 +13,7 @@ use zkpnet_groth16::KeygenProgress;
 use zkpnet_ledger::{Digest, FailureCause, FailureKind, PreparationJob};
 use zkpnet_proof::Stop;
 use zkpnet_proof::circom::{Programs, make_points, points_cost};
-use zkpnet_proof::circuit::{CircuitDef, WitnessSource};
+use zkpnet_proof::circuit::{CircuitDef, Shortcuts, WitnessSource};
 use zkpnet_store::named;
 
 /// Points that have failed are not tried again for this long. Each try can evict other circuits,
@@ -105,14 +105,15 @@ impl Groth16Prover {
         original: CircuitDef,
         programs: Programs<'_>,
         points: Digest,
+        shortcuts: Shortcuts,
         started: &dyn Fn(),
     ) -> Result<Made, FailureCause> {
         if self.points.is_avoided(points) {
-            return self.prove(request, original, programs, started);
+            return self.prove(request, original, programs, shortcuts, started);
         }
         let prepared = CircuitDef { points: Some(named(points)), ..original };
         let past = self.points.past(points);
-        let cause = match self.prove(request, prepared, programs, started) {
+        let cause = match self.prove(request, prepared, programs, shortcuts, started) {
             Ok(made) => {
                 self.points.note(points, Some(PointsHistory::Proven));
                 return Ok(made);
@@ -132,7 +133,7 @@ impl Groth16Prover {
         };
         // Tasks that begin meanwhile must not evict the original key again.
         self.points.note(points, Some(PointsHistory::Failed(Instant::now(), before)));
-        let made = self.prove(request, original, programs, started);
+        let made = self.prove(request, original, programs, shortcuts, started);
         let (circuit, message) = (&request.circuit, cause.message());
         match &made {
             Err(again) if again.kind == cause.kind => self.points.note(points, past),

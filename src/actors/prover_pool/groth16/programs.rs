@@ -1,10 +1,10 @@
 //! Proofs with the operator's programs, and whose fault it is if one fails.
 
 use super::super::progress::{self, Phase};
-use super::super::{Made, Prove};
+use super::super::{Hints, Made, Prove};
 use super::{Groth16Prover, definition};
 use zkpnet_base::log;
-use zkpnet_ledger::{Digest, FailureCause, FailureKind};
+use zkpnet_ledger::{FailureCause, FailureKind};
 use zkpnet_proof::circom::{Fault, ProgramError, Programs, Step};
 use zkpnet_proof::circuit::CircuitDef;
 
@@ -29,7 +29,7 @@ impl Groth16Prover {
     pub(super) fn prove_any(
         &self,
         request: &Prove,
-        points: Option<Digest>,
+        hints: Hints,
         started: &dyn Fn(),
     ) -> Result<Made, FailureCause> {
         let def = definition(request)?;
@@ -42,7 +42,7 @@ impl Groth16Prover {
             }
             started();
         };
-        self.prove_with(request, def, programs, points, &started).inspect_err(|cause| {
+        self.prove_with(request, def, programs, hints, &started).inspect_err(|cause| {
             if has_programs && matches!(cause.kind, FailureKind::ProverError | FailureKind::GeneratorFailed) {
                 log::warn!(circuit = %request.circuit, reason = cause.message(), "an attempt failed");
             }
@@ -54,18 +54,20 @@ impl Groth16Prover {
         request: &Prove,
         def: CircuitDef,
         programs: Programs<'_>,
-        points: Option<Digest>,
+        Hints { points, shortcuts }: Hints,
         started: &dyn Fn(),
     ) -> Result<Made, FailureCause> {
         let built_in = Programs { prover: None, ..programs };
         let prove_here = || match points {
-            Some(points) => self.prove_with_points(request, def, built_in, points, started),
-            None => self.prove(request, def, built_in, started),
+            Some(points) => {
+                self.prove_with_points(request, def, built_in, points, shortcuts, started)
+            }
+            None => self.prove(request, def, built_in, shortcuts, started),
         };
         if programs.prover.is_none() {
             return prove_here();
         }
-        match self.prove(request, def, programs, started) {
+        match self.prove(request, def, programs, shortcuts, started) {
             // Given a wrong witness, some provers fail and others write a false proof. Only our own
             // prover tells that from a defect. Otherwise wrong inputs would pause the worker.
             Err(cause) if cause.kind == DOUBTFUL => match prove_here() {

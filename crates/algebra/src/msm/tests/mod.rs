@@ -315,6 +315,22 @@ fn many_bases_are_summed_a_few_windows_at_a_time() {
 }
 
 #[test]
+fn many_threads_get_smaller_tasks_and_the_same_sum() {
+    let points = points::<G1>(3_000, 9);
+    let scalars = (2..3_002).map(|number| Scalar::from(number).invert().unwrap());
+    let scalars = integers(&Vec::from_iter(scalars));
+    let bases = Bases::<G1>::new(&points, Instructions::Best);
+    let sum_on = |threads| {
+        let pool = rayon::ThreadPoolBuilder::new().num_threads(threads).build().unwrap();
+        pool.install(|| bases.snapshot().msm(&scalars))
+    };
+    let expected = sum_on(1);
+    assert!(sum_on(32) == expected);
+    bases.make_tables(Instructions::Best, u64::MAX, &|| ());
+    assert!(sum_on(32) == expected);
+}
+
+#[test]
 fn repeated_long_values_of_wires_give_the_same_sum() {
     let mut points = points::<G1>(12_000, 8);
     // The first group cancels, and another has a point at infinity.
@@ -338,6 +354,31 @@ fn repeated_long_values_of_wires_give_the_same_sum() {
         assert!(bases.snapshot().msm_view(&picked) == expected, "{distinct}");
         let mut scalars = super::Scalars::new::<G1>(&picked, bases.plain.infinite());
         assert_eq!(bases.plain.take_repeated(&mut scalars).is_some(), is_taken);
+    }
+}
+
+#[test]
+fn equal_values_among_many_long_ones_are_merged_only_on_request_and_give_the_same_sum() {
+    let points = points::<G1>(4_000, 8);
+    let bases = Bases::<G1>::new(&points, Instructions::Best);
+    // 1,000 single values, and 100 groups of 10. The other 1,000 pairs are too many to merge.
+    let value = |i: u64| {
+        let number = [i, 10_000 + i % 400, 20_000 + i / 4, 20_000 + i / 4][i as usize % 4];
+        let inverse = Scalar::from(2 + number).invert().unwrap();
+        if i.is_multiple_of(3) { -inverse } else { inverse }
+    };
+    let scalars = integers(&Vec::from_iter((0..4_000).map(value)));
+    let mut witness: Vec<_> = scalars.iter().map(super::integer_to_bytes).collect();
+    // With these, the groups have just enough members.
+    (0..24).for_each(|i| witness[4 * i] = witness[1]);
+    let scalars: Vec<_> = witness.iter().map(super::integer_from_bytes).collect();
+    for (merges_equal_values, merged) in [(false, 0), (true, 1_024)] {
+        let view = super::ScalarView { values: &witness, run: 0..4_000, ..Default::default() };
+        let view = super::ScalarView { merges_equal_values, ..view };
+        assert!(bases.snapshot().msm_view(&view) == bases.snapshot().msm(&scalars));
+        let mut left = super::Scalars::new::<G1>(&view, bases.plain.infinite());
+        bases.plain.take_repeated(&mut left);
+        assert_eq!(left.bits.iter().filter(|bits| **bits == 0).count(), merged);
     }
 }
 
