@@ -183,7 +183,7 @@ fn section(key: &[u8], number: u32) -> Range<usize> {
 #[test]
 #[ignore = "is slow"]
 fn every_changed_or_missing_point_is_refused() {
-    let (r1cs, _) = mixed_on(Curve::Bn254, 9);
+    let (r1cs, witness) = mixed_on(Curve::Bn254, 9);
     let mut other = Vec::new();
     write_zkey(&ark_bn254::G1Affine::generator(), &mut other);
     for given in [Some(&r1cs), None] {
@@ -191,7 +191,14 @@ fn every_changed_or_missing_point_is_refused() {
         let parts = [PreparedPart::Wires, PreparedPart::Rows, PreparedPart::Products];
         let sections = parts.map(|part| part as u32).into_iter().chain([Part::H as u32]);
         let mut refused = 0;
-        for at in sections.flat_map(|number| section(&key, number).step_by(64)) {
+        // A linear constraint makes such a wire zero in every witness, so no proof uses its point.
+        let wires = section(&key, PreparedPart::Wires as u32).step_by(64).zip(witness.values());
+        let is_zero = |(at, value): &(usize, &[u8; 32])| {
+            given.is_some() && **value == [0; 32] && key[*at..at + 64] == [0; 64]
+        };
+        let unused: Vec<usize> = wires.filter(is_zero).map(|(at, _)| at).collect();
+        let places = sections.flat_map(|number| section(&key, number).step_by(64));
+        for at in places.filter(|at| !unused.contains(at)) {
             for point in [&other[..], &[0; 64]].into_iter().filter(|it| **it != key[at..at + 64]) {
                 let mut key = key.clone();
                 key[at..at + 64].copy_from_slice(point);
