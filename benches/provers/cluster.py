@@ -18,7 +18,8 @@ HOST = "127.0.0.1"
 PATIENCE_SECONDS = 300
 POLL_SECONDS = 0.2
 IDLE_SHARE = 0.05
-PUBLIC_SIGNALS_MAX = 2048
+PUBLIC_SIGNALS_DEFAULT = 2048
+PUBLIC_SIGNALS_MAX = 8192
 
 Found = TypeVar("Found")
 
@@ -26,8 +27,9 @@ Found = TypeVar("Found")
 class Cluster:
     """The processes keep their data in `home`, also across a restart."""
 
-    def __init__(self, zkpnet: str, home: Path, ports: dict[str, int]) -> None:
+    def __init__(self, zkpnet: str, home: Path, ports: dict[str, int], public_signals: int) -> None:
         self.zkpnet, self.home, self.ports = zkpnet, home, ports
+        self.public_signals = public_signals
         self.server = f"http://{HOST}:{ports['http']}"
         self.processes: dict[str, subprocess.Popen[bytes]] = {}
 
@@ -45,6 +47,8 @@ class Cluster:
             "GRPC__HOST": HOST,
             "GRPC__PORT": str(grpc),
         }
+        if self.public_signals > PUBLIC_SIGNALS_DEFAULT:
+            settings["TASKS__PUBLIC_SIGNALS_MAX"] = str(self.public_signals)
         self.start("coordinator", http, settings)
 
     def start_worker(self, **settings: str) -> None:
@@ -132,7 +136,7 @@ class Cluster:
 
 
 @contextmanager
-def cluster(zkpnet: str, home: Path) -> Iterator[Cluster]:
+def cluster(zkpnet: str, home: Path, public_signals: int) -> Iterator[Cluster]:
     """Starts a coordinator, and stops all processes at the end."""
     home.mkdir()
     with ExitStack() as stack:
@@ -143,7 +147,7 @@ def cluster(zkpnet: str, home: Path) -> Iterator[Cluster]:
             holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
             holder.bind((HOST, 0))
             ports[name] = holder.getsockname()[1]
-        started = Cluster(zkpnet, home, ports)
+        started = Cluster(zkpnet, home, ports, public_signals)
         stack.callback(started.stop, "worker", "coordinator")
         started.start_coordinator()
         yield started

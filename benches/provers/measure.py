@@ -13,7 +13,7 @@ from pathlib import Path
 from statistics import median
 
 from circuits import ROOT, has_generator
-from cluster import PUBLIC_SIGNALS_MAX, cluster
+from cluster import PUBLIC_SIGNALS_DEFAULT, PUBLIC_SIGNALS_MAX, cluster
 from programs import Command, cost_of, run, whole_process
 from results import FIRST_FULLPROVE, OLDER, SECOND_FULLPROVE, Cost, Measured, Start, command_with, task_with
 
@@ -106,12 +106,12 @@ def measure(circuit: Path, zkpnet: str, older: str | None, peers: Peers, plan: P
         turns = {name: cold(command, original) for name, command in peers.items()}
         starts = {}
         constraints: int | None = None
-        fits_service = json.loads((folder / "key.json").read_text())["nPublic"] <= PUBLIC_SIGNALS_MAX
+        public_signals = json.loads((folder / "key.json").read_text())["nPublic"]
         for (prefix, program), (kind, key) in product(versions.items(), keys.items()):
             turns[prefix + command_with(kind)] = cold([program, "groth16", "prove"], key)
-            if not fits_service:
+            if public_signals > (PUBLIC_SIGNALS_DEFAULT if prefix == OLDER else PUBLIC_SIGNALS_MAX):
                 continue
-            service = stack.enter_context(cluster(program, folder / (prefix + key.stem)))
+            service = stack.enter_context(cluster(program, folder / (prefix + key.stem), public_signals))
             constraints = service.add([key, *others], plan.check_inputs if prefix != OLDER else None)
             estimate_mib = service.estimate_and_prove(inputs)
             task = partial(verified, partial(service.task, inputs, folder))

@@ -36,6 +36,7 @@ pub(super) fn bound<C: Curve, A: Adder<C>>(operands: usize, buckets: usize) -> M
 }
 
 /// The sum of each bucket. Its operands name points of `sources`.
+#[inline(never)]
 pub(super) fn sum_buckets<C: Curve, A: Adder<C>>(
     adder: A,
     sources: &[A::Point],

@@ -45,7 +45,9 @@ pub(super) fn take<C: Glv, A: Adder<C>>(
     sum
 }
 
-/// The operands for each magnitude that is merged, and these magnitudes.
+/// The operands for each magnitude that is merged, and these magnitudes. One copy serves all
+/// adders.
+#[inline(never)]
 fn groups<C: Glv>(scalars: &Scalars<'_>) -> Option<(Sorted, Wiped<Integer>)> {
     let Scalars { values, bits } = scalars;
     let wires = &bits[..values.len() - values.rest.len()];

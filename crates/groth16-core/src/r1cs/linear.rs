@@ -5,7 +5,8 @@
 //! first. The constraints that are found do not depend on which wire each of them defines.
 //!
 //! A prepared key may be wrong for witnesses that break these constraints. So the limits here are
-//! part of its format: a later version must find at least the same constraints.
+//! part of its format. A later version must find at least the same constraints, and higher limits
+//! alone can find fewer, because further rows make wires occur more often.
 
 use std::ops::Range;
 

@@ -94,6 +94,10 @@ impl Tables {
         {
             pool.install(|| prover.make_gaining_tables(bytes_max, &|| self.wait_until_idle()));
         }
+        // An eviction may have taken the first tables. The key then earns all of them again.
+        if prover.tables_bytes() < bytes {
+            prover.drop_tables();
+        }
         self.state().is_making = false;
         // A key may have been loaded meanwhile.
         self.make_way_for(|| 0);
