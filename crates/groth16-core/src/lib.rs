@@ -45,7 +45,7 @@ pub use self::error::{LoadError, ProveError};
 pub use self::estimate::{
     memory_to_check_prepared, memory_to_prove, memory_to_prove_terms, memory_to_prove_with,
 };
-pub use self::prepared::convert::{PreparedPoints, prepare};
+pub use self::prepared::convert::{PreparedPoints, prepare, prepare_eliminating};
 pub use self::progress::{KeygenPhase, KeygenProgress, KeygenStatus, Stop};
 pub use self::prover::Prover;
 pub use self::proving_key::{PhaseTimes, Shortcuts};

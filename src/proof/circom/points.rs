@@ -9,7 +9,7 @@ use std::path::Path;
 use zkpnet_circom::{FormatError, Zkey};
 
 use super::keys::require_memory_for;
-use zkpnet_groth16::circom::{KeyCheck, TestKeys, prepare};
+use zkpnet_groth16::circom::{KeyCheck, TestKeys, prepare_eliminating};
 use zkpnet_groth16::{KeygenProgress, Stop};
 use zkpnet_prover::files::{LoadError, Reader, open, open_key, open_r1cs, read_r1cs};
 
@@ -40,8 +40,8 @@ pub fn points_cost(key: &Path, r1cs_bytes: Option<u64>) -> Result<Option<PointsC
     let point = header.curve.g1_bytes() as u64;
     let lists = if r1cs_bytes.is_some() { 1 } else { 2 };
     let bytes = 4 * HEAD_BYTES + 8 + (wires + lists * rows) * point;
-    // Up to five lists of points, six of scalars and four linear terms for the rows, four lists of
-    // points for the wires, and the constraints as they were read and as they are used.
+    // Each row takes up to five points, six scalars and four linear terms. Each wire takes four
+    // points. The constraints are in memory as they were read, and as they are used.
     let of_lists = rows * (5 * (point + 8) + 6 * 32 + 4 * 40) + wires * 4 * (point + 8);
     let memory_bytes = (64 << 20) + of_lists + r1cs_bytes.map_or(key_bytes, |bytes| 3 * bytes);
     Ok((!key.is_prepared()).then_some(PointsCost { bytes, memory_bytes }))
@@ -56,7 +56,7 @@ pub fn make_points(
     stop: &Stop,
 ) -> Result<Vec<u8>, LoadError> {
     let (r1cs, mut original) = (r1cs.map(read_r1cs).transpose()?, open_key(key)?);
-    let points = prepare(r1cs.as_ref(), &mut original, TestKeys::Allow, progress, stop);
+    let points = prepare_eliminating(r1cs.as_ref(), &mut original, TestKeys::Allow, progress, stop);
     let points = points.map_err(|error| LoadError::from_key(&error))?;
     drop(r1cs);
     let mut file = open("zkey", key)?;

@@ -33,11 +33,11 @@ pub(super) mod proto {
 
 const FALLBACK: &str = "proves with the original key";
 
-/// The points of `age_check` with its constraints: what `zkey prepare` appends to the key.
-fn points(curve: &str, prepared: &Path) -> Vec<u8> {
+/// The points that a worker makes for `age_check` with its constraints.
+fn points(curve: &str) -> Vec<u8> {
     let (key, r1cs) = (age_check(curve, "circuit.zkey"), age_check(curve, "circuit.r1cs"));
-    succeeded(zkpnet().args(["zkey", "prepare"]).arg(&key).arg(prepared).arg("--r1cs").arg(r1cs));
-    std::fs::read(prepared).unwrap().split_off(key.metadata().unwrap().len() as usize)
+    let (progress, stop) = Default::default();
+    zkpnet_proof::circom::make_points(&key, Some(&r1cs), &progress, &stop).unwrap()
 }
 
 fn file_of(points: &[u8], data: &Path) -> PathBuf {
@@ -72,10 +72,10 @@ fn request_in(lab: &Lab, client: &Client) {
 #[ignore = "is slow"]
 fn a_single_node_prepares_a_key_proves_with_it_and_goes_back() {
     for (curve, _) in CURVES {
-        let (folder, files) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let folder = tempfile::tempdir().unwrap();
         let node = DevNode::start(folder.path(), &[]);
         let client = &node.client;
-        let points = points(curve, &files.path().join("prepared.zkey"));
+        let points = points(curve);
         let stored = || client.get("/api/v1/usage").unwrap().body["stored_bytes"].as_u64().unwrap();
         let loaded = || {
             let page = client.get("/metrics").unwrap().text;
@@ -120,7 +120,8 @@ fn a_key_that_cannot_be_prepared_or_is_prepared_already_says_so() {
         assert!(said.contains(reason), "{said}");
     }
     let prepared = files.path().join("prepared.zkey");
-    points("bn128", &prepared);
+    let [key, r1cs] = ["circuit.zkey", "circuit.r1cs"].map(|file| age_check("bn128", file));
+    succeeded(zkpnet().args(["zkey", "prepare"]).arg(key).arg(&prepared).arg("--r1cs").arg(r1cs));
     succeeded(&mut add(&node.client, "age", "bn128", Some(&prepared)));
     for args in [&["show", "age"][..], &["prepare", "age", "--wait"]] {
         assert!(said_with(0, &run(args)).contains("prepared key: included"));
@@ -135,7 +136,7 @@ fn points_that_are_damaged_or_not_in_a_backup_fail_no_task_and_are_made_again() 
     let places = lab.places(1, "coordinator");
     let coordinator = lab.coordinator_with(&places[0], &Entrance::Founds(&places), &long_leases());
     lab.ready(&places[0]);
-    let (client, points) = (places[0].client(), points("bn128", &lab.path("prepared.zkey")));
+    let (client, points) = (places[0].client(), points("bn128"));
     request_in(&lab, &client);
     let worker = lab.worker(&places);
     until_state(&client, "ready");
@@ -231,7 +232,7 @@ fn wrong_points_of_a_worker_are_refused_until_the_attempts_are_used_up() {
     let places = lab.places(1, "coordinator");
     let _coordinator = lab.coordinator_with(&places[0], &Entrance::Founds(&places), &long_leases());
     lab.ready(&places[0]);
-    let (client, sound) = (places[0].client(), points("bn128", &lab.path("prepared.zkey")));
+    let (client, sound) = (places[0].client(), points("bn128"));
     request_in(&lab, &client);
     let mut mock = MockWorker::at(&lab, &places[0]);
     let (mut swapped, mut renumbered) = (sound.clone(), sound.clone());
@@ -283,7 +284,7 @@ fn a_new_leader_takes_the_points_of_the_same_attempt() {
         |place| Some(lab.coordinator_with(place, &Entrance::Founds(&places), &long_leases()));
     let mut coordinators: Vec<_> = places.iter().map(start).collect();
     places.iter().for_each(|place| lab.ready(place));
-    let (first, points) = (leader(&places), points("bn128", &lab.path("prepared.zkey")));
+    let (first, points) = (leader(&places), points("bn128"));
     request_in(&lab, &places[first].client());
     let mut mock = MockWorker::at(&lab, &places[first]);
     mock.take(1);

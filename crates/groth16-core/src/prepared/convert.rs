@@ -74,7 +74,22 @@ pub fn prepare(
     progress: &KeygenProgress,
     stop: &Stop,
 ) -> Result<PreparedPoints, LoadError> {
-    let job = Job { r1cs, test_keys, constants: None, instructions: Instructions::Best };
+    Job::new(r1cs, test_keys).run(&mut key.as_any_file(), Watch { progress, stop })
+}
+
+/// As [`prepare`], and leaves the wires that linear constraints define without points. Every prover
+/// must get the constraints too, or it would prove a witness that is wrong in such a wire.
+///
+/// # Errors
+/// As [`prepare`].
+pub fn prepare_eliminating(
+    r1cs: Option<&R1cs>,
+    key: &mut Zkey<impl Read + Seek>,
+    test_keys: TestKeys,
+    progress: &KeygenProgress,
+    stop: &Stop,
+) -> Result<PreparedPoints, LoadError> {
+    let job = Job { eliminates_wires: true, ..Job::new(r1cs, test_keys) };
     job.run(&mut key.as_any_file(), Watch { progress, stop })
 }
 
@@ -85,9 +100,16 @@ pub struct Job<'a> {
     /// Which constants to fold. With `None`, their number decides.
     pub constants: Option<[bool; 2]>,
     pub instructions: Instructions,
+    /// See [`prepare_eliminating`].
+    pub eliminates_wires: bool,
 }
 
-impl Job<'_> {
+impl<'a> Job<'a> {
+    pub const fn new(r1cs: Option<&'a R1cs>, test_keys: TestKeys) -> Self {
+        let instructions = Instructions::Best;
+        Self { r1cs, test_keys, constants: None, instructions, eliminates_wires: false }
+    }
+
     /// Has no type parameters, so that this crate compiles the arithmetic.
     #[inline(never)]
     pub fn run(
@@ -122,7 +144,7 @@ impl Job<'_> {
         watch.progress.enter(KeygenPhase::Points);
         let transposed = Transposed::new(size.ilog2(), self.instructions, watch);
         let find = |r1cs| Definitions::find(&mut Source::Loaded(r1cs), watch);
-        let definitions = self.r1cs.map(find).transpose()?;
+        let definitions = self.r1cs.filter(|_| self.eliminates_wires).map(find).transpose()?;
         let converter =
             Converter::<E> { constraints, definitions, domain, transposed, preparation };
         let lists = converter.lists(key, &constants)?.map(|points| to_zkey(&points));

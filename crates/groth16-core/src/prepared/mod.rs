@@ -9,7 +9,7 @@
 //!
 //! The first two terms are zero in every row where a and b are. Terms that are linear in the
 //! witness are folded into the points of the wires: Dc, and the terms with the constants of A and
-//! B. Without matrix C, the term Dc has points of its own, whose scalars are a·b. With matrix C,
+//! B. Without matrix C, the term Dc has points of its own, whose scalars are a·b. In the service,
 //! the wires that linear constraints define have no points. The sum is the same point as with the
 //! ordinary key (`docs/decisions/0038-prepared-keys.md`).
 //!

@@ -33,8 +33,7 @@ fn prepared_by(job: &Job<'_>, key: &[u8]) -> Vec<u8> {
 }
 
 fn prepared(r1cs: Option<&R1cs>, key: &[u8], constants: Option<[bool; 2]>) -> Vec<u8> {
-    let (test_keys, instructions) = (TestKeys::Refuse, Instructions::Best);
-    prepared_by(&Job { r1cs, test_keys, constants, instructions }, key)
+    prepared_by(&Job { constants, eliminates_wires: true, ..Job::new(r1cs, TestKeys::Refuse) }, key)
 }
 
 fn checked(r1cs: Option<&R1cs>, key: &[u8]) -> Result<Prover, LoadError> {
@@ -161,8 +160,7 @@ fn instructions_and_an_earlier_preparation_do_not_change_the_file() {
         assert!(expected[12..].starts_with(&key[12..]), "other provers read these sections");
         let earlier = prepared(Some(&r1cs), &key, Some([false; 2]));
         for instructions in [Instructions::Avx2, Instructions::Portable] {
-            let job =
-                Job { r1cs: None, test_keys: TestKeys::Refuse, constants: None, instructions };
+            let job = Job { instructions, ..Job::new(None, TestKeys::Refuse) };
             assert!(prepared_by(&job, &earlier) == expected, "{curve}, {instructions:?}");
         }
     }
@@ -330,6 +328,25 @@ fn wires_that_linear_constraints_define_have_no_points_and_the_proof_is_the_same
     };
     assert_eq!(proof(&with_points([-2, 1]).unwrap(), &witness), Ok(expected));
     assert!(matches!(with_points([-1, 1]).err(), Some(LoadError::Inconsistent { .. })));
+}
+
+#[test]
+fn a_key_prepared_for_any_prover_proves_no_wrong_wire_without_the_constraints() {
+    let (r1cs, witness) = with_linear_constraints();
+    let ordinary = own_key(&r1cs);
+    let progress = KeygenProgress::default();
+    let points =
+        prepare(Some(&r1cs), &mut open(&ordinary), TestKeys::Refuse, &progress, &Stop::new());
+    let mut file = Cursor::new(Vec::new());
+    points.unwrap().write(&mut open(&ordinary), &mut file).unwrap();
+    let prover = unchecked(None, file.get_ref());
+    assert!(prover.is_prepared() && proof(&prover, &witness).is_ok());
+    for wrong in 1..r1cs.wires as usize {
+        let mut values = witness.values().to_vec();
+        values[wrong][0] += 1;
+        let witness = Witness::new(Curve::Bn254, values).unwrap();
+        assert_eq!(proof(&prover, &witness), Err(ProveError::InvalidKey), "wire {wrong}");
+    }
 }
 
 #[test]
