@@ -20,7 +20,7 @@ cache="${XDG_CACHE_HOME:-$HOME/.cache}/zkpnet"
 node="$cache/node-22" seaweedfs="$cache/seaweedfs-4.18" python="$cache/python"
 helm="$cache/helm-4.2" kubernetes="$cache/kubernetes-1.34" prometheus="$cache/prometheus-2.34"
 generators="$cache/generators-2" cross="$cache/rust-cross-1.96" webpack="$cache/webpack"
-managers="$cache/package-managers" nextest="$cache/nextest-0.9" sccache="$cache/sccache-0.11"
+managers="$cache/package-managers" bun="$cache/bun-1.3" nextest="$cache/nextest-0.9" sccache="$cache/sccache-0.11"
 PATH="$nextest/bin:$node/bin:$kubernetes/bin:$helm/bin:$PATH:$seaweedfs/bin:$webpack/bin"
 
 # A command or the pattern of a path, and the Debian package that has it.
@@ -187,7 +187,7 @@ unpack_webpack() (
     chmod +x bin/webpack
 )
 
-# For bindings/tests/install.mjs. They are not on the PATH, because both Yarns have the same command.
+# For bindings/tests/install.mjs and tools.mjs. They are not on the PATH, because both Yarns have the same command.
 install_package_managers() {
     local name
     for name in yarn-1.22 yarn-4.13 pnpm-10.33; do
@@ -195,6 +195,8 @@ install_package_managers() {
         [ -d "$managers/$name/bin" ] || micromamba create -y -q -p "$managers/$name" -c conda-forge --no-deps "${name/-/=}" ||
             echo "skipped: $name, which needs micromamba and a package for this processor"
     done
+    [ -x "$bun/bin/bun" ] || micromamba create -y -q -p "$bun" -c conda-forge bun=1.3 ||
+        echo "skipped: Bun, which needs micromamba and a package for this processor"
 }
 
 # For targets that conda-forge lacks, cargo builds the standard library from its source.

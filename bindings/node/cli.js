@@ -5,17 +5,21 @@
 const { writeSync } = require("node:fs");
 const { join } = require("node:path");
 const { findOriginal, isOlder, manifestOf, needOriginal, weakCheck } = require("./original.js");
+const { OTHERS, restrict } = require("./private.js");
+const { findCommand, isPassedOn, isWeakCheck, originalFor } = require("./rules.js");
 const { isSet, loadAddon } = require("./system.js");
 
 /** The version of snarkjs whose commands we follow. */
 const FOLLOWED = "0.7.6";
-const WRONG_USAGE = 99;
-const EXPORTS = /^(zkey export (verificationkey|solidityverifier)|zkev|zkesv|generateverifier)\b/i;
-const VERIFIERS = /^((groth16 |plonk |fflonk )?verify|g16v|pkv|ffv)\b/i;
-const CEREMONY_CHECKS = /^((zkey|powersoftau) verify|zkv[ir]?|ptv)\b/i;
+const [FAILED, WRONG_USAGE] = [1, 99];
+/** Before 0.7, snarkjs gave their files and contracts other names. */
+const RENAMED = ["zKey.exportVerificationKey", "zKey.exportSolidityVerifier"];
+/** @type {Record<string, [place: number, usual: string] | undefined>} The argument to which a command writes a witness. */
+const SECRETS = { "wtns.calculate": [2, "witness.wtns"], "wtns.debug": [2, "witness.wtns"], "wtns.exportJson": [1, "witness.json"] };
 
 const words = process.argv.slice(2);
-const command = words.filter((word) => !word.startsWith("-")).join(" ");
+const hasCommand = words.some((word) => !word.startsWith("-"));
+const command = findCommand(words);
 
 /**
  * Without a command, snarkjs begins with its version, which scripts read. It then reports wrong usage.
@@ -31,44 +35,62 @@ function printVersion(version) {
   }
 }
 
-/** @returns {number | string} The exit code, or the reason why we cannot do this. */
+/** @returns {number | { reason: string, hasAddon: boolean }} The exit code, or why the addon cannot do this. */
 function runOwn() {
   const folder = findOriginal();
   let addon;
   try {
     addon = loadAddon();
   } catch (/** @type {any} */ error) {
-    return error.message;
+    return { reason: error.message, hasAddon: false };
   }
-  if (!command) printVersion(folder ? manifestOf(folder).version : FOLLOWED);
-  const outcome = addon.runAsSnarkjs(["snarkjs", ...command ? words : []]);
+  if (!hasCommand) printVersion(folder ? manifestOf(folder).version : FOLLOWED);
+  const outcome = addon.runAsSnarkjs(["snarkjs", ...hasCommand ? words : []]);
   // Our own export comes first, because it refuses a test key.
-  const isForOlder = outcome === 0 && EXPORTS.test(command) && folder && isOlder(folder, "0.7.0");
-  return isForOlder ? "scripts for that version expect other names of files and contracts" : outcome;
+  if (outcome === 0 && RENAMED.includes(String(command?.name)) && folder && isOlder(folder, "0.7.0")) {
+    return { reason: "scripts for that version expect other names of files and contracts", hasAddon: true };
+  }
+  return typeof outcome === "number" ? outcome : { reason: outcome, hasAddon: true };
 }
 
 /**
- * @param {string} reason
- * @returns {void}
+ * @param {string} folder
+ * @returns {Promise<void>}
  */
-function runOriginal(reason) {
-  const folder = needOriginal(reason, VERIFIERS.test(command));
-  const mayCheck = isSet("ZKPNET_ALLOW_TEST_KEY") || words.some((word) => /^-+(allow-test-key|h|help)$/.test(word));
-  if (CEREMONY_CHECKS.test(command) && !mayCheck) throw weakCheck(reason);
+async function runOriginal(folder) {
+  const secret = command && SECRETS[command.name];
+  if (secret) {
+    await restrict(command.rest.filter((word) => !word.startsWith("-"))[secret[0]] || secret[1]);
+    process.umask(OTHERS);
+  }
   const { version, bin } = manifestOf(folder);
   console.error(`zkpnet: snarkjs ${version} runs this command, with its own checks`);
   // It reads the same arguments, and ends the process.
   require(join(folder, bin.snarkjs));
 }
 
-const outcome = runOwn();
-if (typeof outcome === "number") {
-  process.exitCode = outcome;
-} else {
-  try {
-    runOriginal(outcome);
-  } catch (/** @type {any} */ error) {
-    console.error(`error: ${error.message}`);
-    process.exitCode = error.code === "ZKPNET_UNSUPPORTED" ? WRONG_USAGE : 1;
+/** @returns {Promise<number | void>} The exit code, unless snarkjs sets it. */
+async function run() {
+  const outcome = runOwn();
+  if (typeof outcome === "number") return outcome;
+  const { reason, hasAddon } = outcome;
+  if (!hasCommand) return await runOriginal(needOriginal(reason, false));
+  if (command && isPassedOn(command.name, !hasAddon)) {
+    const folder = originalFor(command.name, reason);
+    const mayCheck = isSet("ZKPNET_ALLOW_TEST_KEY") || words.some((word) => /^-+(allow-test-key|h|help)$/.test(word));
+    if (isWeakCheck(command.name) && !mayCheck) throw weakCheck(reason);
+    return await runOriginal(folder);
   }
+  const { isProving, runProving } = require("./proving.js");
+  // The functions can do more than the addon's command: they take a witness from snarkjs.
+  if (command && isProving(command.name) && (!hasAddon || command.name === "groth16.fullProve")) return await runProving(command);
+  console.error(`error: ${hasAddon ? "" : "this command is unknown, or needs the addon. "}${reason}`);
+  return command ? FAILED : WRONG_USAGE;
 }
+
+run().then((code) => {
+  if (code !== undefined) process.exitCode = code;
+}, (error) => {
+  console.error(`error: ${error.message}`);
+  process.exitCode = error.code === "ZKPNET_UNSUPPORTED" ? WRONG_USAGE : FAILED;
+});

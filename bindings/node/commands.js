@@ -33,28 +33,39 @@ function refused(result, reason) {
   return result;
 }
 
+/** @type {(result: import("./runner.js").Result) => string | undefined} */
+const reasonOf = ({ lines }) => lines.at(-1)?.[1];
+
+/** @type {(run: Run, kind: "r1cs" | "ptau" | "zkey", file: unknown, options: unknown[]) => Promise<unknown>} */
+async function exportJson(run, kind, file, options) {
+  const result = await run({ inputs: { [kind]: file } }, options, (command, inputs) => command.exportJson(kind, inputs[kind]));
+  return JSON.parse(textOf(result.output));
+}
+
 /**
  * The steps that both phases of a ceremony have.
  *
  * @param {Run} run
- * @param {string} group The first word of their commands.
- * @param {string} kind
- * @param {number} place Which of the commands' hashes is the result.
- * @returns {Pick<Api["zKey"], "contribute" | "beacon">}
+ * @param {"zkey" | "ptau"} kind
+ * @returns {Pick<Api["zKey"], "contribute" | "beacon" | "exportJson">}
  */
-function contributionsOf(run, group, kind, place) {
-  /** @type {(values: object) => string[]} */
-  const flagsOf = (values) => Object.entries(values).filter(([, it]) => it).map(([name, it]) => `--${name}=${it}`);
+function phaseOf(run, kind) {
+  /** @type {(value: unknown) => string | undefined} */
+  const optional = (value) => (value ? `${value}` : undefined);
   return {
+    exportJson: (file, ...options) => exportJson(run, kind, file, options),
     async contribute(old, output, name, entropy, ...options) {
       // As text, a Buffer would lose about half of its bytes.
-      const flags = flagsOf({ name, entropy: Buffer.isBuffer(entropy) ? entropy.toString("hex") : entropy });
-      return (await run(`${group} contribute`, { flags, inputs: { [kind]: old }, output }, options)).hashes[place];
+      const text = Buffer.isBuffer(entropy) ? entropy.toString("hex") : optional(entropy) ?? "";
+      const { hash } = await run({ inputs: { [kind]: old }, output }, options, (command, inputs, to) =>
+        command.contribute(kind === "zkey", inputs[kind], to, optional(name), text));
+      return hash;
     },
-    async beacon(old, output, name, hash, exponent, ...options) {
-      const line = { flags: flagsOf({ name }), inputs: { [kind]: old }, output, last: [hash, exponent] };
+    async beacon(old, output, name, value, exponent, ...options) {
       try {
-        return (await run(`${group} beacon`, line, options)).hashes[place];
+        const { hash } = await run({ inputs: { [kind]: old }, output }, options, (command, inputs, to) =>
+          command.beacon(kind === "zkey", inputs[kind], to, optional(name), [String(value), String(exponent)]));
+        return hash;
       } catch (/** @type {any} */ error) {
         if (error?.code !== "ZKPNET_INVALID_ARGUMENT" || error instanceof TypeError) throw error;
         loggerIn(options)?.error?.(error.message);
@@ -65,13 +76,11 @@ function contributionsOf(run, group, kind, place) {
 }
 
 /**
- * @param {string[]} lines What `r1cs info` says.
+ * @param {{ curve: string }} header The curve's name, and the sizes.
  * @param {() => Uint8Array} exportNow
  * @returns {ReturnType<Api["r1cs"]["info"]>}
  */
-async function infoOf(lines, exportNow) {
-  const [name, ...counts] = lines.map((line) => line.split(": ")[1]);
-  const [nVars, nConstraints, nPrvInputs, nPubInputs, nLabels, nOutputs] = counts.map(Number);
+async function infoOf({ curve: name, ...sizes }, exportNow) {
   /** @type {any} */
   const curve = await curves.getCurveFromName(name);
   /** @type {(_: string, value: unknown) => unknown} ffjavascript's elements are in Montgomery form. */
@@ -79,7 +88,7 @@ async function infoOf(lines, exportNow) {
     ? value
     : new Uint8Array(Buffer.from(((BigInt(value) << 256n) % curve.r).toString(16).padStart(64, "0"), "hex")).reverse();
   /** @type {any} */
-  const info = { n8: 32, prime: curve.r, curve, nVars, nOutputs, nPubInputs, nPrvInputs, nLabels, nConstraints };
+  const info = { n8: 32, prime: curve.r, curve, ...sizes };
   /** @type {unknown} */
   let constraints;
   return Object.defineProperties({ ...info, useCustomGates: false, customGates: [], customGatesUses: [] }, {
@@ -96,44 +105,48 @@ async function infoOf(lines, exportNow) {
  */
 function commandsOf(addon) {
   const run = runnerOf(addon);
-  /** @type {(name: string, inputs: Record<string, unknown>, options: unknown[]) => Promise<string>} */
-  const text = async (name, inputs, options) => {
-    const output = { type: "mem", data: new Uint8Array() };
-    await run(name, { inputs, output }, options);
-    return textOf(output.data);
-  };
-  /** @type {(name: string, inputs: Record<string, unknown>, options: unknown[]) => Promise<boolean>} */
-  const verdict = async (name, inputs, options) => {
-    const { isDone, lines } = await run(name, { inputs }, options);
-    return isDone || refused(false, lines.at(-1));
-  };
+  /** @type {(result: import("./runner.js").Result) => boolean} */
+  const verdict = (result) => result.isDone || refused(false, reasonOf(result));
   return {
-    ownContract: (zkey, ...options) => text("zkey export solidityverifier", { zkey }, options),
+    ownContract: async (zkey, ...options) =>
+      textOf((await run({ inputs: { zkey } }, options, (command, { zkey }) => command.contract(zkey))).output),
     zKey: {
-      ...contributionsOf(run, "zkey", "zkey", 1),
+      ...phaseOf(run, "zkey"),
       async newZKey(r1cs, ptau, output, ...options) {
-        const { isDone, lines, hashes } = await run("groth16 setup", { inputs: { r1cs, ptau }, output }, options);
-        return isDone ? hashes[0] : refused(/** @type {const} */ (-1), lines.at(-1));
+        const result = await run({ inputs: { r1cs, ptau }, output }, options, (command, { r1cs, ptau }, to) => command.newKey(r1cs, ptau, to));
+        return result.isDone ? result.hash : refused(/** @type {const} */ (-1), reasonOf(result));
       },
-      verifyFromR1cs: (r1cs, ptau, zkey, ...options) => verdict("zkey verify", { r1cs, ptau, zkey }, options),
-      exportJson: (zkey, ...options) => text("zkey export json", { zkey }, options).then(JSON.parse),
+      verifyFromR1cs: (r1cs, ptau, zkey, ...options) =>
+        run({ inputs: { r1cs, ptau, zkey } }, options, (command, { r1cs, ptau, zkey }) => command.verifyKey(false, r1cs, ptau, zkey))
+          .then(verdict),
+      async verifyFromInit(initial, ptau, zkey, ...options) {
+        const result = await run({ inputs: { initial, ptau, zkey } }, options, (command, { initial, ptau, zkey }) =>
+          command.verifyKey(true, initial, ptau, zkey));
+        // The first line says that the check trusts the first key, which every caller must hear.
+        if (!loggerIn(options)?.warn) console.warn(`zkpnet-prover: ${result.lines[0][1]}`);
+        return verdict(result);
+      },
     },
     powersOfTau: {
-      ...contributionsOf(run, "powersoftau", "ptau", 0),
+      ...phaseOf(run, "ptau"),
       newAccumulator: async (curve, power, output, ...options) =>
-        (await run("powersoftau new", { first: [curve?.name, power], output }, options)).hashes[0],
+        (await run({ inputs: {}, output }, options, (command, _, to) => command.newPowers(String(curve?.name), String(power), to))).hash,
       async preparePhase2(ptau, output, ...options) {
-        await run("powersoftau prepare phase2", { inputs: { ptau }, output }, options);
+        await run({ inputs: { ptau }, output }, options, (command, { ptau }, to) => command.preparePowers(ptau, to));
       },
-      verify: (ptau, ...options) => verdict("powersoftau verify", { ptau }, options),
-      exportJson: (ptau, ...options) => text("powersoftau export json", { ptau }, options).then(JSON.parse),
+      verify: (ptau, ...options) => run({ inputs: { ptau } }, options, (command, { ptau }) => command.verifyPowers(ptau)).then(verdict),
     },
     r1cs: {
-      info: async (r1cs, ...options) =>
-        infoOf((await run("r1cs info", { inputs: { r1cs } }, options)).lines, deferredExport(addon, r1cs)),
-      exportJson: (r1cs, ...options) => text("r1cs export json", { r1cs }, options).then(JSON.parse),
+      async info(r1cs, ...options) {
+        const { output } = await run({ inputs: { r1cs } }, options, (command, { r1cs }) => command.info(r1cs));
+        return infoOf(JSON.parse(textOf(output)), deferredExport(addon, r1cs));
+      },
+      exportJson: (r1cs, ...options) => exportJson(run, "r1cs", r1cs, options),
     },
-    wtns: { check: async (r1cs, wtns, ...options) => (await run("wtns check", { inputs: { r1cs, wtns } }, options)).isDone },
+    wtns: {
+      check: async (r1cs, wtns, ...options) =>
+        (await run({ inputs: { r1cs, wtns } }, options, (command, { r1cs, wtns }) => command.checkWitness(r1cs, wtns))).isDone,
+    },
   };
 }
 

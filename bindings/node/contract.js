@@ -4,6 +4,7 @@
 const fs = require("node:fs");
 const { join } = require("node:path");
 const { failure, wrongArgument } = require("./errors.js");
+const { findFolder } = require("./system.js");
 
 /** A tag's kind, its code, and the mark that removes the line break after it. */
 const TAG = /<%([-=_#%]?)(.*?)([-_%]?)%>/s;
@@ -11,7 +12,7 @@ const TAG = /<%([-=_#%]?)(.*?)([-_%]?)%>/s;
 const ENTITIES = { "&": "&amp;", "<": "&lt;", ">": "&gt;", '"': "&#34;", "'": "&#39;" };
 
 /** @type {(protocol: string, folder?: string) => string} */
-const templatePath = (protocol, folder = __dirname) => join(folder, "templates", `verifier_${protocol}.sol.ejs`);
+const templatePath = (protocol, folder = findFolder() ?? __dirname) => join(folder, "templates", `verifier_${protocol}.sol.ejs`);
 /** @type {(protocol: string) => string} */
 const ownTemplate = (protocol) => fs.readFileSync(templatePath(protocol), "utf8");
 

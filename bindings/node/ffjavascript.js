@@ -10,7 +10,9 @@ const { cpus } = require("node:os");
 const { resolve } = require("node:path");
 const { isMainThread } = require("node:worker_threads");
 const { keepCurves, plainCurves } = require("./curves.js");
+const { findInstalled } = require("./installed.js");
 const { compareVersions, findOriginal } = require("./original.js");
+const { isSet } = require("./system.js");
 
 /**
  * @typedef {{ concurrency: number, queueAction(...task: unknown[]): Promise<unknown> }} Threads
@@ -29,10 +31,11 @@ const cached = (variable) => globals[variable]?.tm && globals[variable];
  */
 function copyOf(from) {
   try {
-    const file = createRequire(from).resolve("ffjavascript");
+    const file = findInstalled(from, "ffjavascript");
+    if (file === undefined) return [];
     const inside = createRequire(file);
     // This dependency takes over the worker that loads it, and changes the prototype of its global object.
-    if (!isMainThread && !inside.cache[inside.resolve("web-worker")]) return [];
+    if (!isMainThread && !inside.cache[String(findInstalled(file, "web-worker"))]) return [];
     const { version } = /** @type {{ version: string }} */ (inside("../package.json"));
     // Earlier versions have one private curve, which we must neither start nor change.
     return compareVersions(version, "0.2.27") < 0 ? [] : [{ file, version }];
@@ -125,14 +128,29 @@ async function shared(name) {
 }
 
 /**
+ * Fills the variable without building a curve. ffjavascript returns the variable from an
+ * asynchronous function, which calls `then`. So its users still get a real curve.
+ *
+ * @param {string} name
+ * @returns {void}
+ */
+function postpone(name) {
+  if (!findBuild(name)) return;
+  /** @type {Promise<Curve | undefined>["then"]} */
+  const then = (resolve, reject) => shared(name).then(resolve, reject);
+  Reflect.set(globals, `curve_${name}`, { then, terminate: () => Promise.resolve() });
+}
+
+/**
  * Follows each call. Without ffjavascript, an empty variable stays empty.
  *
  * @param {unknown} [used] The name of the call's curve, if it is known.
  * @returns {Promise<void>}
  */
 async function refill(used) {
-  if (used === "bls12381" && !globals.curve_bls12381) await shared(used);
-  if (!globals.curve_bn128) await shared("bn128");
+  const fill = isSet("ZKPNET_LAZY_CURVE") ? postpone : shared;
+  if (used === "bls12381" && !globals.curve_bls12381) await fill(used);
+  if (!globals.curve_bn128) await fill("bn128");
 }
 
 /**

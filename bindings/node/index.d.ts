@@ -93,7 +93,7 @@ export const groth16: {
 };
 
 export const wtns: {
-  /** Writes a file, or sets `output.data`. Only its owner can read a new file, except on Windows without the addon. */
+  /** Writes a file, or sets `output.data`. Only its owner can read the file, except on Windows without the addon. */
   calculate(input: object, wasm: AnyFile, output: AnyFile, ...options: Option[]): Promise<void>;
   debug(input: object, wasm: AnyFile, output: AnyFile, sym?: AnyFile, ...options: Option[]): Promise<void>;
   check(r1cs: AnyFile, wtns: AnyFile, ...options: Option[]): Promise<boolean>;
@@ -120,8 +120,9 @@ export const zKey: Phase & {
   exportVerificationKey<Key>(zkey: AnyFile, ...options: Option[]): Promise<VerificationKey & Record<string, Untyped> & Key>;
   /** `templates.groth16` is the text of an EJS template, which runs as code. The default is zkpnet's contract. */
   exportSolidityVerifier(zkey: AnyFile, templates?: Untyped, ...options: Option[]): Promise<string>;
-  /** This and the next three need `snarkjs-original`. Its check accepts forgeable keys, so test keys must be allowed. */
-  verifyFromInit(initial: AnyFile, ptau: AnyFile, zkey: AnyFile, logger?: Untyped): Promise<boolean>;
+  /** As `verifyFromR1cs`, but it trusts the key before the first contribution, and warns of that. */
+  verifyFromInit(initial: AnyFile, ptau: AnyFile, zkey: AnyFile, ...options: Option[]): Promise<boolean>;
+  /** This and the next two need `snarkjs-original`. */
   exportBellman(zkey: AnyFile, challenge: AnyFile, logger?: Untyped): Promise<void>;
   bellmanContribute(curve: Untyped, challenge: AnyFile, response: AnyFile, entropy?: Untyped, logger?: Untyped): Promise<Uint8Array>;
   importBellman(from: AnyFile, response: AnyFile, to: AnyFile, name?: string, logger?: Untyped): Promise<boolean>;

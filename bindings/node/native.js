@@ -2,12 +2,13 @@
 "use strict";
 
 const fs = require("node:fs/promises");
-const { setImmediate } = require("node:timers/promises");
 const { checkAbort } = require("./calls.js");
 const { failure } = require("./errors.js");
 const { pagesOf, partsOf, pathOf } = require("./forms.js");
 const { printNotes } = require("./notes.js");
+const { writePrivate } = require("./private.js");
 const { allowsTestKeys, reducesInputs } = require("./settings.js");
+const { nextTurn } = require("./waits.js");
 
 /**
  * @template T
@@ -27,6 +28,7 @@ const { allowsTestKeys, reducesInputs } = require("./settings.js");
  *   Bytes: new (size: number) => Bytes,
  *   Command: new (allowsTestKeys: boolean) => import("./runner.js").Command,
  *   proofsAtOnce(): number,
+ *   isOnDisk(path: string): boolean,
  *   createPrivate(path: string): Outcome<void>,
  *   load(wasm: NativeFile | null, zkey: NativeFile, allowsTestKeys: boolean): Outcome<Circuit>,
  *   calculate(wasm: NativeFile, json: string, reduces: boolean): Outcome<Uint8Array>,
@@ -59,13 +61,14 @@ async function read(addon, kind, file) {
   const path = pathOf(file);
   if (path !== undefined) {
     // Callers look for the `code` of this error.
-    await fs.access(path);
-    return path;
+    await fs.stat(path);
+    if (addon.isOnDisk(path)) return path;
   }
-  const pages = partsOf(kind, file).flatMap(pagesOf);
+  // Only `fs` can read a file in an archive of Yarn's Plug'n'Play, or in a compiled Bun program.
+  const pages = partsOf(kind, path === undefined ? file : await fs.readFile(path)).flatMap(pagesOf);
   const copy = new addon.Bytes(pages.reduce((size, page) => size + page.length, 0));
   for (const [number, page] of pages.entries()) {
-    if (number > 0) await setImmediate();
+    if (number > 0) await nextTurn();
     copy.append(page);
   }
   return copy;
@@ -142,11 +145,7 @@ function nativeBackend(addon) {
     verify: (key, signals, proof) => valueOf(addon.verify(key, signals, proof, allowsTestKeys())),
     verificationKey: (zkey) => withFiles(addon, { zkey }, (it) => addon.verificationKey(it.zkey, allowsTestKeys())),
     calldata: (proof, signals) => valueOf(addon.calldata(proof, signals)),
-    async write(path, witness) {
-      // Node.js ignores the mode there.
-      if (process.platform === "win32") await valueOf(addon.createPrivate(path));
-      await fs.writeFile(path, witness, { mode: 0o600 });
-    },
+    write: (path, witness) => writePrivate(path, witness, (path) => valueOf(addon.createPrivate(path))),
   };
 }
 

@@ -2,9 +2,9 @@
 "use strict";
 
 const { readFileSync } = require("node:fs");
-const { createRequire } = require("node:module");
-const { join, resolve } = require("node:path");
+const { join } = require("node:path");
 const { failure } = require("./errors.js");
+const { findInstalled } = require("./installed.js");
 
 /** @type {(folder: string) => { name: string, version: string, main: string, bin: { snarkjs: string } }} */
 const manifestOf = (folder) => JSON.parse(readFileSync(join(folder, "package.json"), "utf8"));
@@ -21,12 +21,12 @@ function findOriginal() {
   for (const from of [__filename, ...process.argv.slice(1, 2)]) {
     // It can keep its own name if we keep ours.
     for (const name of ["snarkjs-original", "snarkjs"]) {
+      // It does not export its package.json.
+      const main = findInstalled(from, name);
       try {
-        // It does not export its package.json.
-        const folder = join(createRequire(resolve(from)).resolve(name), "../..");
-        if (manifestOf(folder).name === "snarkjs") return folder;
+        if (main && manifestOf(join(main, "../..")).name === "snarkjs") return join(main, "../..");
       } catch {
-        // It is not there.
+        // This is our own package, whose main file lies elsewhere.
       }
     }
   }
@@ -44,8 +44,10 @@ function needOriginal(reason, verifies) {
     // These remedies are for users without snarkjs.
     `${reason.replace(/(; leave out the|: make a key with) .*/, "")}.`,
     `Install snarkjs${verifies ? " 0.7.6 or newer" : ""} under a second name, and zkpnet passes this on to it.`,
-    "This package's INSTALL.md has the steps for Yarn and pnpm. With npm, run:",
+    "zkpnet's manual has the steps for Yarn, pnpm and Bun, in docs/node-install.md. With npm, run:",
     "  npm install snarkjs-original@npm:snarkjs && npm ci",
+    "For a global command, run:",
+    "  npm install --global --force --no-bin-links snarkjs-original@npm:snarkjs",
   ];
   throw failure("ZKPNET_UNSUPPORTED", lines.join("\n"));
 }
@@ -59,7 +61,7 @@ function needOriginal(reason, verifies) {
 function weakCheck(reason) {
   const lines = [
     "nothing was checked: only the real snarkjs could run this check, and it accepts forgeable keys and powers of tau.",
-    "Where the addon loads, use `snarkjs zkey verify` (zKey.verifyFromR1cs) or `snarkjs powersoftau verify`.",
+    "zkpnet makes this check itself wherever its addon loads.",
     "To accept the verdict of snarkjs, set ZKPNET_ALLOW_TEST_KEY=1.",
     `Cause: ${reason}`,
   ];

@@ -9,6 +9,7 @@ import { gzipSync } from "node:zlib";
 import addon from "snarkjs";
 import { reordered, rewrite, stretched } from "./keys.mjs";
 import { launch } from "./launcher.mjs";
+import { write } from "./registry.mjs";
 
 const [name, { CIRCOM_MODULES, ZKPNET_LONG }] = [process.argv[2], process.env];
 const DIST = "node_modules/snarkjs/dist";
@@ -279,6 +280,39 @@ test("a failed download is named, and the next call repeats it", async () => {
   await assert.rejects(fullProve({ zkey: browser.origin.replace("//", "//user:secret@") }), /zkey: cannot use this URL/);
 });
 
+test("without a network, the HTTP cache serves a key again after its workers have ended", async () => {
+  const [key, bytes] = ["/cached.zkey", fs.readFileSync(zkey)];
+  browser.routes[key] = (_, response) => {
+    browser.routes[key] = ({ socket }) => socket.destroy();
+    response.setHeader("Cache-Control", "max-age=31536000, immutable").end(bytes);
+  };
+  await browser.run(async (key) => void await (await fetch(key)).arrayBuffer(), key);
+  await assertValid(fullProve({ zkey: key }));
+  await configure({});
+  await assertValid(fullProve({ zkey: key }));
+  assert.deepEqual(await browser.run((key) => snarkjs.zKey.exportVerificationKey(key), key), json("verification_key.json"));
+});
+
+test("many keys on many cores stay within the memories of a page, and closed ones return their workers", async () => {
+  fs.writeFileSync("wider.zkey", stretched(zkey, 4));
+  await configure({ workers: 16 });
+  const { counts, result } = await browser.run(async (input, ...files) => {
+    const [circuits, counts] = [[], []];
+    const load = async () => {
+      const before = workers.size;
+      circuits.push(await snarkjs.loadCircuit(...files));
+      counts.push(workers.size - before);
+    };
+    while (circuits.length < 8) await load();
+    const result = await circuits.at(-1).fullProve(input);
+    await Promise.all(circuits.map((circuit) => circuit.close()));
+    await load();
+    return { counts, result };
+  }, input, wasm, "wider.zkey");
+  assert.deepEqual(counts, [17, 17, 17, 17, 9, 5, 3, 1, 17]);
+  await assertValid(result);
+});
+
 test("the death of the lead or another worker is named, and the next call works", async () => {
   for (const victim of [0, 2]) {
     const proving = browser.run((victim, ...values) => {
@@ -347,6 +381,36 @@ async function restartWith(flag) {
   browser = await launch({ flags: [`--js-flags=${flag}`] });
   await configure({ workers: 2 });
 }
+
+test("under the manual's policy for extensions, a page of Manifest V3 proves with workers", WITH_FLAGS, async () => {
+  const [, policy] = fs.readFileSync("browser.md", "utf8").match(/"extension_pages": "(.+)"/);
+  const reported = new Promise((resolve) => (browser.routes["/report"] = (request, response) => {
+    request.toArray().then((parts) => resolve(JSON.parse(parts.join(""))) ?? response.end());
+  }));
+  const work = `snarkjs.groth16.fullProve(${JSON.stringify(input)}, "own.wasm", "wide.zkey")
+    .then(async (result) => ({ ...result, ...await snarkjs.engine() }), String)
+    .then((result) => fetch("${browser.origin}/report", { method: "POST", body: JSON.stringify(result) }));`;
+  write("wallet", {
+    "manifest.json": {
+      manifest_version: 3,
+      name: "wallet",
+      version: "1",
+      permissions: ["offscreen"],
+      host_permissions: ["http://127.0.0.1/*"],
+      background: { service_worker: "background.js" },
+      content_security_policy: { extension_pages: policy },
+    },
+    "background.js": 'chrome.offscreen.createDocument({ url: "page.html", reasons: ["WORKERS"], justification: "proofs" });',
+    "page.html": '<!doctype html><script src="browser.js"></script><script src="page.js"></script>',
+    "page.js": work,
+  });
+  for (const path of [`${DIST}/browser.js`, wasm, zkey]) fs.copyFileSync(path, `wallet/${path.split("/").at(-1)}`);
+  const second = await launch({ extension: `${process.cwd()}/wallet` });
+  const timeout = once(new EventEmitter(), "never", { signal: AbortSignal.timeout(600_000) });
+  const result = await Promise.race([reported, timeout]).finally(() => second.close());
+  assert.ok(result.workers > 0, JSON.stringify(result));
+  await assertValid(result);
+});
 
 test("an unfused multiply-add selects integers", WITH_FLAGS, async () => {
   await restartWith("--no-enable-fma3");

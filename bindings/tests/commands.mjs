@@ -73,7 +73,20 @@ test("contributions make a key that needs no setting, and are logged without the
   const [, logged] = logger.text.match(/Contribution Hash.+((\n\t\t.+){4})/);
   assert.equal(logged.replace(/\s/g, ""), Buffer.from(hash).toString("hex"));
   assert.match(logger.text, /#1 --allow-test-key:.*ZKey Ok!/s);
-  assert.doesNotMatch(logger.text, /secret/);
+  assert.doesNotMatch(logger.text, /secret|`zkpnet |--r1cs/);
+});
+
+test("a coordinator checks a contribution against the first key, and is told that it trusts that", async (t) => {
+  const [{ mock }, first, key, warnings] = [t.mock.method(console, "warn", () => {}), mem(), mem(), []];
+  const logger = { warn: (line) => warnings.push(line) };
+  await zKey.newZKey(R1CS, PTAU, first);
+  await zKey.contribute(first, key, "Ann", "noise", logger);
+  assert.match(warnings.pop(), /is not verified.*`zKey\.verifyFromR1cs` first/);
+  assert.equal(await zKey.verifyFromInit(first, PTAU, key, logger), true);
+  assert.equal(await zKey.verifyFromInit(first, PTAU, key), true);
+  for (const line of [...warnings, mock.calls[0].arguments[0]]) assert.match(line, /This check trusts the first key in memory/);
+  assert.equal(await zKey.verifyFromInit(first, PTAU, "ceremony/bn128-bellman.zkey"), false);
+  await assert.rejects(zKey.verifyFromInit(first, PTAU, first), { code: "ZKPNET_TEST_KEY" });
 });
 
 test("a function prints nothing, and leaves the limits of the process alone", { skip: process.platform !== "linux" }, () => {

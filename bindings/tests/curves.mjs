@@ -208,3 +208,13 @@ test("a real snarkjs proves on our curve with all its threads", { skip: !command
   for (const { publicSignals, proof } of [ours, theirs]) assert.ok(await real.groth16.verify(json("verification_key.json"), publicSignals, proof));
   await curve_bn128.terminate();
 }, path.resolve(fs.realpathSync(command), "../..")));
+
+test("with ZKPNET_LAZY_CURVE, only a user of the curve waits for it", () => run(copy("0.3.1"), async () => {
+  process.env.ZKPNET_LAZY_CURVE = "1";
+  const { buildBn128 } = require("ffjavascript");
+  await prove();
+  await curve_bn128.terminate();
+  assert.deepEqual(builds, []);
+  const curve = await buildBn128();
+  assert.deepEqual([curve.G1, curve === curve_bn128, curve === await getCurve(), builds], [{}, true, true, ["single"]]);
+}));

@@ -17,11 +17,15 @@ function install(t, version = "0.7.6") {
   fs.mkdirSync(`${FOLDER}/build`, { recursive: true });
   const main = "./build/main.cjs";
   fs.writeFileSync(`${FOLDER}/package.json`, JSON.stringify({ name: "snarkjs", version, main, exports: main, bin: { snarkjs: "cli.cjs" } }));
-  fs.writeFileSync(`${FOLDER}/cli.cjs`, 'console.log("original", ...process.argv.slice(2)); process.exit(7)');
+  fs.writeFileSync(`${FOLDER}/cli.cjs`, `console.log("original", ...process.argv.slice(2));
+    if (process.argv.at(-1).startsWith("secret")) require("fs").writeFileSync(process.argv.at(-1), "witness");
+    process.exit(7)`);
   fs.writeFileSync(`${FOLDER}/${main}`, `
+    globalThis.calls ??= [];
     const group = (group) => new Proxy({}, { get: (_, name) => async (...given) => {
       calls.push([group + "." + name, ...given]);
-      if (name === "calculate") given[2].data = require("fs").readFileSync("${age("circuit.wtns")}");
+      const witness = given[0]?.isWrong ? "${age("bad.wtns")}" : "${age("circuit.wtns")}";
+      if (name === "calculate" || name === "debug") given[2].data = require("fs").readFileSync(witness);
       return given[0] !== "invalid";
     } });
     module.exports = new Proxy({}, { get: (_, name) => group(name) });`);
@@ -51,7 +55,6 @@ test("functions and files that we lack are passed on, with their arguments and r
     ["zKey.exportVerificationKey", "plonk.zkey"],
     ["zKey.exportSolidityVerifier", "plonk.zkey", { plonk: "own" }],
     ["wtns.exportJson", "bad/other_prime.wtns"],
-    ["wtns.debug", { a: 1n }, "old.wasm", "made.wtns", "old.sym", { set: true }],
     ["r1cs.info", "gates.r1cs"],
     ...isWasm ? [["zKey.newZKey", "a", "b", "c"]] : [],
   ];
@@ -72,12 +75,61 @@ test("snarkjs runs a generator that we cannot run, and we prove", async (t) => {
   await assert.rejects(groth16.fullProve({}, "old.wasm", WEAK), { code: "ZKPNET_TEST_KEY" });
 });
 
+test("a witness from snarkjs is private too", async (t) => {
+  const calls = install(t);
+  const ways = [
+    () => wtns.debug({ a: 1n }, "old.wasm", "secret.wtns", "old.sym", { set: true }),
+    () => command(`wc old.wasm ${age("input.json")} secret.wtns`),
+    () => command("wtns export json bad/other_prime.wtns secret.json"),
+  ];
+  for (const [way, path] of ways.map((way, n) => [way, n < 2 ? "secret.wtns" : "secret.json"])) {
+    for (const exists of [false, true]) {
+      fs.rmSync(path, { force: true });
+      if (exists) fs.writeFileSync(path, "", { mode: 0o644 });
+      await way();
+      assert.deepEqual([fs.statSync(path).size > 0, fs.statSync(path).mode & 0o777], [true, 0o600]);
+    }
+  }
+  assert.deepEqual(calls[0].toSpliced(3, 1), ["wtns.debug", { a: 1n }, "old.wasm", "old.sym", { set: true }]);
+});
+
+test("no spelling of a command has snarkjs make or verify a Groth16 proof", (t) => {
+  install(t);
+  const [zkey, key] = [age("circuit.zkey"), age("verification_key.json")];
+  fs.writeFileSync("wrong.json", '{"isWrong": 1}');
+  fs.rmSync("proof.json", { force: true });
+  for (const line of [
+    ...["groth16 fullprove", "-v G16F", "g16i"].map((name) => `${name} wrong.json old.wasm ${zkey}`),
+    ...["Groth16 -v Prove", "g16p", "zpw", "zksnark proof", "proof"].map((name) => `${name} ${zkey} ${age("bad.wtns")}`),
+  ]) assert.match(command(line), /^1 .*error: .*does not satisfy/s, line);
+  assert.match(command(`g16f ${age("input.json")} old.wasm ${WEAK}`), /^1 error: .*only for tests/);
+  assert.equal(fs.existsSync("proof.json"), false);
+  for (const line of [`g16f ${age("input.json")} old.wasm ${zkey}`, `g16p --provingkey ${zkey} -wt=${age("circuit.wtns")}`]) {
+    assert.equal(command(line), "0 ");
+    assert.equal(command(`verify ${key}`), "0 [INFO]  snarkJS: OK!\n");
+    fs.rmSync("proof.json");
+  }
+  fs.writeFileSync("other.json", "[1, 2, 3]");
+  assert.match(command(`g16v ${key} other.json ${age("proof.json")}`), /^1 \[ERROR\] snarkJS: Invalid proof/);
+  assert.match(command(`g16f ${age("input.json")} old.wasm ${WEAK} --allow-test-key`), /^0 /);
+  for (const line of ["g16p --typo", "groth17 prove"]) assert.match(command(line), /^99 error/);
+});
+
+test("snarkjs gets a large number of a file of inputs with all its digits", (t) => {
+  install(t);
+  fs.appendFileSync(`${FOLDER}/build/main.cjs`, 'process.on("exit", () => console.log(JSON.stringify(calls[0][1])));');
+  fs.writeFileSync("large.json", '\ufeff{"a 12345678901234567": [1152921504606846977, 5]}');
+  assert.equal(command(`g16f large.json old.wasm ${age("circuit.zkey")}`), '0 {"a 12345678901234567":["1152921504606846977",5]}\n');
+});
+
 // The key alone does not show that its powers of tau have only a beacon.
 const FORGEABLE = ["ceremony/bn128.r1cs", "ceremony/bn128-beacon.ptau", "ceremony/bn128-beacon-powers.zkey"];
 
-test("a function has snarkjs check a ceremony only if test keys are allowed", async (t) => {
+const WASM = { skip: !isWasm && "needs --no-addons" };
+
+test("a function has snarkjs check a ceremony only if test keys are allowed", WASM, async (t) => {
   const calls = install(t);
-  const checks = [zKey.verifyFromInit, ...isWasm ? [zKey.verifyFromR1cs, powersOfTau.verify] : []];
+  const checks = [zKey.verifyFromInit, zKey.verifyFromR1cs, powersOfTau.verify];
   const refusal = { code: "ZKPNET_UNSUPPORTED", message: /^nothing was checked.*ZKPNET_ALLOW_TEST_KEY=1/s };
   for (const check of checks) await assert.rejects(check(...FORGEABLE), refusal);
   assert.deepEqual(calls, []);
@@ -87,10 +139,10 @@ test("a function has snarkjs check a ceremony only if test keys are allowed", as
   for (const check of checks) assert.deepEqual([await check("invalid"), await check(...FORGEABLE)], [false, true]);
 });
 
-test("the command has snarkjs check a ceremony only if test keys are allowed", (t) => {
+test("the command has snarkjs check a ceremony only if test keys are allowed", WASM, (t) => {
   install(t);
   const files = FORGEABLE.join(" ");
-  for (const name of ["zkey verify init", "-v ZKVI", ...isWasm ? ["zkey verify", "zkv", "zkvr", "powersoftau verify", "ptv"] : []]) {
+  for (const name of ["zkey verify init", "-v ZKVI", "zkey verify", "zkv", "zkvr", "powersoftau verify", "ptv"]) {
     assert.match(command(`${name} ${files}`), /^99 error: nothing was checked/);
   }
   assert.match(command(`zkvi ${files}`, { ZKPNET_ALLOW_TEST_KEY: "0" }), /^99 error: nothing was checked/);
@@ -104,9 +156,18 @@ test("a test key is refused, even if its name reads like a reason to pass it on"
   await assert.rejects(zKey.exportSolidityVerifier("it has custom gates.zkey"), { code: "ZKPNET_TEST_KEY" });
 });
 
+test("no name of a file or an input passes a call on", ADDON, async (t) => {
+  const calls = install(t);
+  fs.writeFileSync("named.json", '{"has custom gates": 1}');
+  fs.copyFileSync("bad/truncated.zkey", "its field is neither.zkey");
+  assert.match(command(`wc ${age("own.wasm")} named.json`), /^1 error/);
+  await assert.rejects(zKey.exportJson("its field is neither.zkey"), { code: "ZKPNET_INVALID_FILE" });
+  assert.deepEqual(calls, []);
+});
+
 test("no refusal gets a second opinion", ADDON, async (t) => {
   const calls = install(t);
-  await assert.rejects(zKey.newZKey("gates.r1cs", "ceremony/bn128.ptau", { type: "mem" }), /custom gates/);
+  await assert.rejects(zKey.newZKey("gates.r1cs", "ceremony/bn128.ptau", { type: "mem" }), { code: "ZKPNET_INVALID_FILE", message: /custom gates/ });
   await assert.rejects(zKey.verifyFromR1cs("gates.r1cs", "ceremony/bn128.ptau", "ceremony/bn128.zkey"), /custom gates/);
   await assert.rejects(zKey.exportJson("bad/truncated.zkey"), { code: "ZKPNET_INVALID_FILE" });
   await assert.rejects(groth16.prove("plonk.zkey", age("circuit.wtns")), /is a PLONK key/);
@@ -118,7 +179,7 @@ test("the command passes on its arguments, and has the exit code of snarkjs", (t
   install(t);
   const input = age("input.json");
   const lines = ["PKS a -v", "zkev plonk.zkey", `zkesc ${age("public.json")} plonk.json`, "ri gates.r1cs", `wc prime.wasm ${input}`];
-  for (const line of [...lines, `g16f ${input} old.wasm ${age("circuit.zkey")}`]) {
+  for (const line of lines) {
     assert.equal(command(line), `7 original ${line}\nzkpnet: snarkjs 0.7.6 runs this command, with its own checks\n`);
   }
 });

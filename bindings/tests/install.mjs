@@ -14,7 +14,7 @@ const LONG = !ZKPNET_LONG && "needs --long";
 const checkout = resolve(process.argv[2]), installed = resolve("node_modules/snarkjs");
 const read = (path) => fs.readFileSync(path, "utf8");
 const { version } = JSON.parse(read(`${installed}/package.json`));
-const ALIAS = `zkpnet-snarkjs-${version}.tgz`, PROVER = `zkpnet-prover-${version}.tgz`;
+const ALIAS = `zkpnet-snarkjs-${version}.tgz`, PROVER = `zkpnet-prover-${version}.tgz`, COMMITTED = "zkpnet-snarkjs.tgz";
 const temporary = fs.mkdtempSync(`${tmpdir()}/install-`);
 process.on("exit", () => fs.rmSync(temporary, { recursive: true }));
 
@@ -56,6 +56,10 @@ await shell(`touch package/{dist/module.js,{.,dist}/THIRD-PARTY-NOTICES.txt}
     tar -czf zkpnet-prover-${version}-$system.tgz package
   done
   "${checkout}/scripts/npm.sh" .`, temporary);
+await shell(`mkdir next && tar -xf ${ALIAS} -C next && cd next
+  sed -i 's/"version": "[^"]*"/"version": "99.0.0"/' package/package.json
+  echo 'console.log("our next command");' > package/cli.js
+  tar -czf ../next.tgz package`, temporary);
 const registry = await startRegistry(`${temporary}/registry`, `${temporary}/${ALIAS}`);
 
 const PROBES = {
@@ -102,7 +106,7 @@ async function existingProject(manager, member = ".", own = { snarkjs: "^0.7.0" 
   if (member !== ".") {
     write(project.folder, { "package.json": { private: true, workspaces: [member] }, "pnpm-workspace.yaml": `packages: [${member}]\n` });
   }
-  await project.run(`cp ../../{${ALIAS},${PROVER}} .; ${manager.name.toLowerCase()} install`);
+  await project.run(`cp ../../${PROVER} .; cp ../../${ALIAS} ${COMMITTED}; ${manager.name.toLowerCase()} install`);
   return project;
 }
 
@@ -152,6 +156,31 @@ for (const [title, manager] of Object.entries(MANAGERS)) {
   }
 }
 
+for (const [title, manager] of Object.entries(MANAGERS)) {
+  test(`${title} upgrades the package, and goes back to snarkjs`, { skip: missing(manager) || (manager !== NPM && LONG) }, async () => {
+    const project = await existingProject(manager);
+    await project.run("mkdir ../before; cp *.json *lock* ../before");
+    await follow(project, manager.name);
+    await project.run(`cp ../../next.tgz ${COMMITTED}`);
+    const [, line] = read(`${checkout}/docs/node-install.md`).match(new RegExp(`^\\| ${title.replace(/ with .*/, " 4")} \\| \`(.+)\` \\|$`, "m"));
+    await project.run(line);
+    for (const { run } of [project, await frozenCopy(project)]) {
+      const versions = `${manager.node} -p 'module.constructor.createRequire(require.resolve("pinned"))("snarkjs/package.json").version'`;
+      assert.equal(await run(`${manager.exec} snarkjs; ${versions}`), "our next command\n99.0.0");
+    }
+    await project.run(`rm -f pnpm-workspace.yaml; cp ../before/* .; ${manager.frozen}`);
+    assert.equal(await project.run(`${manager.node} probe.js`), `${"original\n".repeat(4)}original 0.7.6`);
+  });
+}
+
+test("a global command takes the place of snarkjs', and finds a global original", async () => {
+  const project = newProject(NPM);
+  await project.run(`echo prefix=$HOME/global >> ~/.npmrc; cp ../../${ALIAS} ${COMMITTED}; npm install --global snarkjs`);
+  await follow(project, "A global command");
+  const script = 'require(process.env.HOME + "/global/lib/node_modules/snarkjs/original.js").findOriginal()';
+  assert.match(await project.run(`~/global/bin/snarkjs; node -p '${script}'`), /^our command\n.*snarkjs-original$/);
+});
+
 test("one lock file installs on every system, and each gets its addon", async () => {
   const project = await existingProject(NPM);
   await follow(project, "npm");
@@ -176,7 +205,7 @@ test("the package from a checkout proves, and has its files where tools look for
   for (const file of ["scripts/npm.sh", "bindings/node/package.json", "bindings/node/cli.js"]) fs.cpSync(`${checkout}/${file}`, `${source}/${file}`);
   write(source, { "bindings/node/build.mjs": "" });
   await follow({ folder, run }, "From a checkout");
-  await run(`npm install snarkjs@file:${ALIAS}
+  await run(`npm install snarkjs@file:${COMMITTED}
     cp --remove-destination -s "${installed}/zkpnet.node" node_modules/snarkjs
     cp "${checkout}"/tests/fixtures/circom/bn128/age_check/* .`);
   assert.doesNotMatch(read(`${folder}/node_modules/snarkjs/package.json`), /"scripts"/);

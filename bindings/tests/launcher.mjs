@@ -17,7 +17,7 @@ const BLANK = '<!doctype html><meta charset="utf-8"><link rel="icon" href="data:
 const COMMANDS = {
   chromium: (profile, port) => [
     "chromium", "--headless", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--no-first-run",
-    "--disable-background-networking", "--disable-component-update", "--disable-extensions", "--disable-sync",
+    "--disable-background-networking", "--disable-component-update", "--disable-sync",
     "--disable-features=MediaRouter", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
     `--proxy-server=127.0.0.1:${port}`, `--user-data-dir=${profile}`,
   ],
@@ -81,13 +81,14 @@ class Browser {
   #profile = fs.mkdtempSync(path.join(os.tmpdir(), "zkpnet-browser-"));
   #ended;
 
-  async start({ name = "chromium", folder = ".", flags = [], seconds = 900 }) {
+  async start({ name = "chromium", folder = ".", flags = [], extension, seconds = 900 }) {
     await once(this.#server.listen(0, "127.0.0.1"), "listening");
     // Closing an idle connection would race with the browser's next request.
     Object.assign(this.#server, { keepAliveTimeout: 0, headersTimeout: 0, requestTimeout: 0 });
     const { port } = this.#server.address();
     Object.assign(this, { folder, seconds, origin: `http://127.0.0.1:${port}` });
     const [program, ...words] = COMMANDS[name](this.#profile, port);
+    if (name === "chromium") words.push(extension ? `--load-extension=${extension}` : "--disable-extensions");
     const env = { PATH: process.env.PATH, HOME: this.#profile, TMPDIR: this.#profile };
     // It stays in our process group, so that an interrupted run ends it too.
     this.process = spawn(program, [...words, ...flags, `${this.origin}/_/outer.html`], { env, stdio: ["ignore", "ignore", "pipe"] });

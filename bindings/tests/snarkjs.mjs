@@ -1,7 +1,7 @@
 // The package, installed under the name snarkjs. The fixtures' JSON files are those of snarkjs.
 // With NODE_OPTIONS=--no-addons, these tests run against WebAssembly.
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
+import { execFileSync, spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { once } from "node:events";
 import fs from "node:fs";
@@ -9,6 +9,7 @@ import { createRequire } from "node:module";
 import test from "node:test";
 import { Worker } from "node:worker_threads";
 import snarkjs, { configure, curves, engine, groth16, loadCircuit, plonk, wtns, zKey } from "snarkjs";
+import { stretched } from "./keys.mjs";
 
 const file = (name, curve = "bn128") => `${curve}/age_check/${name}`;
 const json = (name, curve) => JSON.parse(fs.readFileSync(file(name, curve)));
@@ -63,6 +64,8 @@ test("a witness goes to a private file or to memory", async () => {
   for (const parts of [[fs.readFileSync("made.wtns")], [small.data], paged.data]) {
     assert.deepEqual(Buffer.concat(parts), fs.readFileSync(file("circuit.wtns")));
   }
+  // snarkjs leaves such a file.
+  fs.chmodSync("made.wtns", 0o644);
   await wtns.calculate(input, wasm, "made.wtns");
   await assert.rejects(wtns.calculate(input, wasm, "absent/made.wtns"), { code: "ENOENT" });
   // Node.js cannot read Windows' access lists. scripts/systems/windows-libraries.sh checks this file.
@@ -108,6 +111,12 @@ test("errors name their cause", async () => {
   await assert.rejects(groth16.fullProve(input, wasm), /TypeError: zkey: expected a path/);
   await assert.rejects(wtns.calculate(input, wasm), /TypeError: wtns: expected a path/);
   assert.throws(() => plonk.prove(), /does not implement snarkjs' plonk.prove/);
+});
+
+const { CIRCOM_MODULES } = process.env;
+test("an object of ethers 5 is called no integer", { skip: !CIRCOM_MODULES && "needs the generators that scripts/parts.sh downloads" }, async () => {
+  const calculating = wtns.calculate({ a: { _hex: "0x03", _isBigNumber: true }, b: 11 }, `${CIRCOM_MODULES}/circuit2.wasm`, { type: "mem" });
+  await assert.rejects(calculating, { code: "ZKPNET_INVALID_INPUT", message: /`a` is not an integer/ });
 });
 
 test("errors have codes", async () => {
@@ -180,6 +189,28 @@ test("a test key needs the variable, even once it is loaded", async () => {
   await assert.rejects(groth16.fullProve(input, wasm, weak), /ZKPNET_ALLOW_TEST_KEY=1/);
   await assert.rejects(zKey.exportVerificationKey(weak), /ZKPNET_ALLOW_TEST_KEY=1/);
   await assert.rejects(groth16.verify(key, signals, made.proof), /ZKPNET_ALLOW_TEST_KEY=1/);
+});
+
+test("advice names functions, because a caller may have no command", async () => {
+  const refusal = await zKey.exportVerificationKey("bad/no_contribution_bn128.zkey").catch(String);
+  assert.match(refusal, /call `zKey\.contribute`\. If a dependency ships this file/);
+  assert.doesNotMatch(refusal, /`zkpnet |--r1cs/);
+});
+
+test("a key that is still being written proves", async () => {
+  const bytes = fs.readFileSync(zkey);
+  await groth16.fullProve(input, wasm, bytes);
+  fs.writeFileSync("growing.zkey", bytes.subarray(0, 65536));
+  const { stat } = fs.promises;
+  let looks = 0;
+  fs.promises.stat = async (path) => {
+    const found = await stat(path);
+    if (path !== "growing.zkey" || ++looks !== 2) return found;
+    // The call has refused the file, and asks whether it is recent. That must not depend on this machine's speed.
+    fs.appendFileSync(path, bytes.subarray(65536));
+    return Object.assign(found, { mtimeMs: Date.now() });
+  };
+  await assertValid(groth16.fullProve(input, wasm, "growing.zkey").finally(() => (fs.promises.stat = stat)));
 });
 
 test("configure admits test keys, and names a wrong setting", async () => {
@@ -272,10 +303,54 @@ test("the process waits for a proof, and then exits by itself", () => {
   assert.equal(run(`${PROVE}.then((it) => console.log(it.publicSignals[2]))`), "18\n");
 });
 
+test("calls end although the timers were mocked before the import", () => {
+  fs.writeFileSync("paged.zkey", stretched(zkey, 256));
+  const script = `require("node:test").mock.timers.enable();
+    const bytes = fs.readFileSync("paged.zkey");
+    require("snarkjs").zKey.exportVerificationKey(bytes).then((key) => console.log(bytes.length > 1 << 22, key.nPublic))`;
+  assert.equal(execFileSync(process.execPath, ["--no-warnings", "-e", script], { encoding: "utf8" }), "true 3\n");
+});
+
+const told = (script, variables) =>
+  spawnSync(process.execPath, ["-e", script], { encoding: "utf8", env: { ...process.env, ...variables } }).stderr;
+
+test("a variable logs each proof with its engine, and a chosen engine gives no warning", () => {
+  const loaded = `require("snarkjs").loadCircuit("${wasm}", "${zkey}").then((circuit) => circuit.fullProve(${JSON.stringify(input)}))`;
+  assert.equal(told(PROVE), "");
+  const line = `zkpnet-prover: proved with the engine ${isWasm ? "wasm" : "addon"} in \\d+ ms\n`;
+  assert.match(told(`${PROVE}; ${loaded}`, { ZKPNET_LOG_PROOFS: "1" }), new RegExp(`^(${line}){2}$`));
+});
+
+test("a fall back to WebAssembly warns once, when it is used", WASM, () => {
+  fs.cpSync("node_modules/snarkjs", "lost", { recursive: true, filter: (path) => !path.endsWith(".node") });
+  const [prove, unasked] = [PROVE.replace('"snarkjs"', '"./lost"'), { NODE_OPTIONS: "" }];
+  assert.equal(told('require("./lost")', unasked), "");
+  assert.match(told(`${prove}; ${prove}`, unasked), /^zkpnet-prover: .*Install a release's.*\n.*\nUsing WebAssembly.*\n$/);
+  assert.equal(told(prove, { ...unasked, ZKPNET_ENGINE: "wasm" }), "");
+});
+
+test("a run of a generator never gets the memory that an earlier run has grown", WASM, () => {
+  const own = new WebAssembly.Memory({ initial: 1 });
+  const host = createRequire(import.meta.url)("snarkjs/wasm/generator.js").generatorImports(() => ({ memory: own }));
+  const put = (content) => [new Uint8Array(own.buffer).set(Buffer.from(content)) ?? 0, content.length];
+  const source = `(module (import "runtime" "memory" (memory 1)) (export "memory" (memory 0))
+    (func (export "grow") (param i32) (result i32) (memory.grow (local.get 0))))`;
+  execFileSync("wat2wasm", ["-", "-o", "growing.wasm"], { input: source });
+  const handle = host.compile(...put(fs.readFileSync("growing.wasm")));
+  const pagesBefore = [0, 1, 0].map((pages) => {
+    host.instantiate(0, handle, 1, 100, ...put("exceptionHandler"));
+    host.bind(0, ...put("grow"), 1);
+    const before = host.call(0, 0, pages, 0, 0);
+    host.finish(handle, Number(pages === 0));
+    return before;
+  });
+  assert.deepEqual(pagesBefore, [1, 1, 1]);
+});
+
 test("a package without an addon file proves, and its process exits by itself", WASM, () => {
   fs.cpSync("node_modules/snarkjs", "bare", { recursive: true, filter: (path) => !path.endsWith(".node") });
   const script = `${PROVE}.then(async (it) => console.log(it.publicSignals[2], (await require("snarkjs").engine()).reason))`;
-  assert.match(run(script.replaceAll('"snarkjs"', '"./bare"'), {}), /^18 .* has no addon that loads .*Cannot find module/s);
+  assert.match(run(script.replaceAll('"snarkjs"', '"./bare"'), {}), /^18 .* has no addon that loads .*zkpnet\.node/s);
 });
 
 test("a package without WebAssembly or a fitting addon names the one to install, and takes that among others", ADDON, () => {

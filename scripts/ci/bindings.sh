@@ -139,7 +139,7 @@ check in_go
 check in_rust
 check in_node
 check table_of_claims
-for name in commands contract curves forward; do check with_addon "$name.mjs"; done
+for name in commands contract curves forward tools; do check with_addon "$name.mjs"; done
 check with_addon install.mjs "$root"
 if [ -d node_modules/snarkjs/dist ]; then
     for name in snarkjs contract forward; do check without_addon "$name.mjs"; done

@@ -75,7 +75,7 @@ type_python() {
 # tsc also reports on the old files that new ones import. These reports are dropped.
 type_javascript() {
     local report status=0
-    report="$(tsc --noEmit --pretty false --allowJs --checkJs --strict --target es2022 --module node16 "$@")" ||
+    report="$(tsc --noEmit --pretty false --allowJs --checkJs --resolveJsonModule --strict --target es2022 --module node16 "$@")" ||
         status=$?
     [ -n "$report" ] || return "$status"
     awk -F '(' 'NR == FNR { old[$0]; next }

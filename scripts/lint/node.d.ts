@@ -10,6 +10,9 @@ declare const process: {
   exitCode?: number;
   chdir(folder: string): void;
   exit(code: number): never;
+  versions: { bun?: string };
+  dlopen(addon: { exports: object }, file: string): void;
+  umask(mask: number): number;
 };
 
 declare module "node:child_process" {
@@ -28,6 +31,7 @@ declare module "node:fs" {
   export function mkdirSync(path: string, options: { recursive: boolean }): void;
   export function readFileSync(path: string): Uint8Array;
   export function readFileSync(path: string, encoding: "utf8"): string;
+  export function realpathSync(path: string): string;
   export function rmSync(path: string, options: { force: boolean }): void;
   export function writeFileSync(path: string, content: string): void;
   export function writeSync(descriptor: number, text: string): number;
@@ -52,18 +56,21 @@ declare module "node:readline" {
 }
 
 declare module "node:fs/promises" {
-  export function access(path: string): Promise<void>;
+  export function chmod(path: string, mode: number): Promise<void>;
   export function open(path: string): Promise<{
     stat(): Promise<{ size: number }>;
     read(to: Uint8Array, offset: number, length: number, position: number): Promise<{ bytesRead: number }>;
     close(): Promise<void>;
   }>;
-  export function stat(path: string): Promise<{ isFile(): boolean }>;
-  export function writeFile(path: string, content: Uint8Array, options: { mode: number }): Promise<void>;
+  export function readFile(path: string): Promise<Uint8Array>;
+  export function realpath(path: string): Promise<string>;
+  export function rm(path: string): Promise<void>;
+  export function stat(path: string): Promise<{ isFile(): boolean; mode: number; size: number; mtimeMs: number }>;
+  export function writeFile(path: string, content: Uint8Array | string, options?: { mode: number }): Promise<void>;
 }
 
-declare module "node:timers/promises" {
-  export function setImmediate(): Promise<void>;
+declare module "node:stream/consumers" {
+  export function buffer(stream: unknown): Promise<Uint8Array>;
 }
 
 declare module "node:buffer" {
@@ -87,6 +94,10 @@ declare module "node:os" {
 
 declare module "node:worker_threads" {
   export const isMainThread: boolean;
+  export class MessageChannel {
+    port1: Record<"on" | "once", (event: "message", listener: (value: unknown) => void) => void> & { close(): void };
+    port2: { postMessage(message: unknown): void };
+  }
   export class Worker {
     constructor(script: string, options: { eval: boolean; execArgv: string[]; env: object });
     on(event: string, listener: (value: unknown) => void): void;
@@ -110,5 +121,4 @@ declare var DecompressionStream: {
 };
 
 // The builds make these.
-declare module "*.node";
 declare module "*/dist/module.js";

@@ -139,6 +139,12 @@ pub fn witness_values<'e>(env: &'e Env, wtns: Either<String, &mut Bytes>) -> Res
     })
 }
 
+/// A file inside an archive or an executable exists only for the runtime's `fs`.
+#[napi]
+pub fn is_on_disk(path: String) -> bool {
+    std::path::Path::new(&path).exists()
+}
+
 /// Creates an empty file that only this user can open, unless the file exists.
 #[napi]
 pub fn create_private(env: &Env, path: String) -> Result<Object<'_>> {

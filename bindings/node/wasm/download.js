@@ -35,7 +35,12 @@ class Download {
   async open() {
     const cache = recent.includes(this.url) ? "no-cache" : "default";
     if (this.url.startsWith("http") && recent.push(this.url) > RECENT_MAX) recent.shift();
-    const asked = fetch(this.url, { cache, signal: this.request.signal });
+    const { signal } = this.request;
+    // Without a network, the HTTP cache may still have the file.
+    const asked = fetch(this.url, { cache, signal }).catch((error) => {
+      if (cache === "default" || signal.aborted) throw error;
+      return fetch(this.url, { signal });
+    });
     const { ok, status, headers, body } = await this.wait(asked, "has failed: check the network, CORS and connect-src");
     if (!ok) {
       this.close();

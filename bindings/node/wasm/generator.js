@@ -101,15 +101,17 @@ class Generators {
   /** @type {Functions} */
   #instances = {
     instantiate: (run, handle, initial, maximum, names, length) => {
-      const { module, wiped } = this.#get(handle);
-      const memory = wiped?.deref() ?? new WebAssembly.Memory({ initial, maximum });
+      const compiled = this.#get(handle);
+      const memory = compiled.wiped?.deref() ?? new WebAssembly.Memory({ initial, maximum });
+      // This run may grow the memory. Only `finish` knows whether the next run may have it.
+      compiled.wiped = undefined;
       /** @type {WebAssembly.ModuleImports} */
       const runtime = { memory };
       for (const [index, name] of this.#text(names, length).split(" ").entries()) {
         runtime[name] = (argument = 0) => this.#respond(index, Number(argument));
       }
       [this.#run, this.#memory] = [run, memory];
-      this.#exports = new WebAssembly.Instance(module, { runtime }).exports;
+      this.#exports = new WebAssembly.Instance(compiled.module, { runtime }).exports;
       return Number(this.#exports.memory === memory);
     },
     bind: (index, name, length, parameters) => {

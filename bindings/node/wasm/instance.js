@@ -23,7 +23,7 @@ const { deal } = require("./shares.js");
  */
 
 const [RESULT, LOG, CODE, PANIC, REDUCED] = [0, 1, 3, 4, 5];
-const OUT_OF_MEMORY = "out of memory: this device has too little of it left for the circuit";
+const OUT_OF_MEMORY = "out of memory: this device has too little of it left for the circuit, or too many circuits are loaded";
 
 /**
  * @param {any} error

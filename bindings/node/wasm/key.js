@@ -19,6 +19,11 @@ const ENTRY_BYTES = 44;
 const ROWS_PER_SHARE = 512;
 /** The items that are read at once, and how many such batches may wait for the workers. */
 const [BATCH, BATCHES_MAX] = [1 << 14, 16];
+/** Chromium gives a page 125 WebAssembly memories. Each key takes two more, for its lead and its generator. */
+const HOLDERS_MAX = 80;
+
+/** The workers that hold points, of all keys. */
+let allHolders = 0;
 
 class Key {
   /**
@@ -101,9 +106,14 @@ class Key {
     const [wires, signals, domain, g1] = JSON.parse((await read(LEAD))[0]);
     this.wanted.set(COEFFICIENTS, null).set(A, [wires, g1, 0]).set(B2, [wires, 2 * g1, 0]);
     this.wanted.set(L, [wires, g1, signals + 1]).set(H, [domain, g1, 0]);
-    const length = Math.min(this.team.width, domain / ROWS_PER_SHARE);
+    // A key takes at most half of what is left, so that later keys get workers too.
+    const length = Math.min(this.team.width, domain / ROWS_PER_SHARE, (HOLDERS_MAX - allHolders) >> 1);
     // The lead has work of its own while the others multiply the witness.
     this.holders = length < 2 ? [LEAD] : Array.from({ length }, (_, number) => LEAD + 1 + number);
+    if (length >= 2 && !this.team.hasEnded) {
+      allHolders += length;
+      this.team.stops.push(() => (allHolders -= length));
+    }
     await this.queue(Promise.all(this.holders.flatMap((worker) => [this.team.chooseKernel(worker), read(worker)])));
   }
 

@@ -8,6 +8,7 @@ const os = require("node:os");
 const { Worker } = require("node:worker_threads");
 const { gunzipSync } = require("node:zlib");
 const { partsOf, pathOf } = require("../forms.js");
+const { writePrivate } = require("../private.js");
 const { wasmBackend } = require("./backend.js");
 const { inMemory, seekable } = require("./sources.js");
 
@@ -70,7 +71,7 @@ function fallback(reason) {
   return {
     ...backend,
     describe: async () => ({ ...await backend.describe(), reason: reason.message }),
-    write: (path, witness) => fs.writeFile(path, witness, { mode: 0o600 }),
+    write: writePrivate,
   };
 }
 

@@ -17,7 +17,8 @@ const { inWorker, onCallingThread } = require("./threads.js");
  *   cores: number,
  *   crypto: Crypto,
  *   testKeyRemedy: string,
- *   startWorker(died: (cause: string) => void, receive: (message: any) => void): Pick<Worker, "postMessage" | "terminate">,
+ *   startWorker(died: (cause: string) => void, receive: (message: any) => void):
+ *     Pick<Worker, "postMessage" | "terminate"> & { ref?(): void, unref?(): void },
  *   sourceOf(kind: string, file: unknown): import("./sources.js").Source,
  * }} Host
  */

@@ -40,10 +40,11 @@ async function inWorker(team, module) {
     if (hasStarted) team.end(new Error(`a worker of the prover has died: ${cause}`));
     else end(new Error(`a worker of the prover did not start: ${cause}`));
   };
-  // In Node.js, this timer also keeps the process alive.
   const watch = () => {
     const seconds = hasStarted ? STEP_SECONDS : START_SECONDS;
     clearTimeout(timer);
+    // In Node.js, only a busy worker keeps the process alive. A mocked timer would not.
+    worker[pending.length > 0 ? "ref" : "unref"]?.();
     if (pending.length > 0) timer = setTimeout(() => died(`it gave no response for ${seconds} seconds`), 1000 * seconds);
   };
   /** @type {() => Promise<any>} */

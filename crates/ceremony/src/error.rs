@@ -234,6 +234,21 @@ pub enum SetupError {
          run `zkpnet zkey contribute` with --r1cs and --ptau"
     )]
     RepeatedSecret,
+    /// The key does not continue the first key that it was compared with.
+    #[error("the key was not made from this first key, or was changed: its {part} differs")]
+    OtherFirstKey {
+        /// The part that differs.
+        part: &'static str,
+    },
+    /// The first key is damaged or cannot be read.
+    #[error("the first key cannot be used: {0}")]
+    FirstKey(LoadError),
+    /// Only a key without contributions has the points that the circuit hash covers.
+    #[error(
+        "the first key has contributions, which may hide a way to forge proofs: give the key that \
+         `zkpnet groth16 setup` wrote"
+    )]
+    NotFirstKey,
 }
 
 impl SetupError {
@@ -246,7 +261,8 @@ impl SetupError {
             | Self::OnlyBeacons
             | Self::PublicPowers
             | Self::ForeignRecord
-            | Self::RepeatedSecret => true,
+            | Self::RepeatedSecret
+            | Self::NotFirstKey => true,
             _ => false,
         }
     }

@@ -15,7 +15,7 @@ use zkpnet_groth16_core::{LoadError, TestKeys, Verifier, prepared};
 
 use crate::phase1::bounded_check;
 use crate::phase2::transcript::{Claimed, Secrecy, claimed};
-use crate::phase2::{reused_secrets, verify};
+use crate::phase2::{first_key, reused_secrets, verify};
 use crate::ptau::{Powers, PowersFile, Spare};
 use crate::{Setup, SetupError};
 
@@ -85,6 +85,7 @@ impl<'a> KeyCheck<'a> {
     /// arithmetic.
     #[inline(never)]
     fn compare(&mut self, ptau: &mut PowersFile<'_>) -> Result<(), SetupError> {
+        self.source.as_ref().ok_or(SetupError::NoConstraints)?;
         match self.file.header().curve {
             Curve::Bls12_381 => self.claimed::<Bls12_381>(ptau, TestKeys::Refuse.into()).map(drop),
             Curve::Bn254 => self.claimed::<Bn254>(ptau, TestKeys::Refuse.into()).map(drop),
@@ -96,7 +97,6 @@ impl<'a> KeyCheck<'a> {
         ptau: &mut PowersFile<'_>,
         secrecy: Secrecy,
     ) -> Result<Claimed<E>, SetupError> {
-        self.source.as_ref().ok_or(SetupError::NoConstraints)?;
         let claimed = claimed::<E>(&mut self.file, ptau, secrecy)?;
         let (of_lists, key) = (points_to_check(&mut self.file)?, self.file.header());
         let of_key = of_lists + verify::points_to_check(key);
@@ -155,7 +155,22 @@ impl<'a> KeyCheck<'a> {
         ptau: &mut Ptau<impl Read + Seek>,
         test_keys: TestKeys,
     ) -> Result<Setup, SetupError> {
-        self.verify(&mut ptau.as_any_file(), test_keys.into())
+        self.verify(None, &mut ptau.as_any_file(), test_keys.into())
+    }
+
+    /// As [`Self::setup_with`], but trusts the key before the first contribution instead of reading
+    /// constraints. A false first key can make forgery possible, so this gives no origin.
+    ///
+    /// # Errors
+    /// As [`Self::setup`], and if the key was not made from the first key.
+    #[doc(hidden)]
+    pub fn setup_from_first(
+        &mut self,
+        first: &mut Zkey<impl Read + Seek>,
+        ptau: &mut Ptau<impl Read + Seek>,
+        test_keys: TestKeys,
+    ) -> Result<Setup, SetupError> {
+        self.verify(Some(first.as_any_file()), &mut ptau.as_any_file(), test_keys.into())
     }
 
     /// The check that a participant needs before they contribute to this key. It is
@@ -168,29 +183,47 @@ impl<'a> KeyCheck<'a> {
         ptau: &mut Ptau<impl Read + Seek>,
         test_keys: TestKeys,
     ) -> Result<Setup, SetupError> {
-        self.verify(&mut ptau.as_any_file(), Secrecy { powers: test_keys, key: TestKeys::Allow })
+        let secrecy = Secrecy { powers: test_keys, key: TestKeys::Allow };
+        self.verify(None, &mut ptau.as_any_file(), secrecy)
     }
 
     /// See [`Self::compare`].
     #[inline(never)]
-    fn verify(&mut self, ptau: &mut PowersFile<'_>, secrecy: Secrecy) -> Result<Setup, SetupError> {
+    fn verify(
+        &mut self,
+        first: Option<KeyFile<'_>>,
+        ptau: &mut PowersFile<'_>,
+        secrecy: Secrecy,
+    ) -> Result<Setup, SetupError> {
+        if first.is_none() && self.source.is_none() {
+            return Err(SetupError::NoConstraints);
+        }
         match self.file.header().curve {
-            Curve::Bls12_381 => self.verify_on::<Bls12_381>(ptau, secrecy),
-            Curve::Bn254 => self.verify_on::<Bn254>(ptau, secrecy),
+            Curve::Bls12_381 => self.verify_on::<Bls12_381>(first, ptau, secrecy),
+            Curve::Bn254 => self.verify_on::<Bn254>(first, ptau, secrecy),
         }
     }
 
     fn verify_on<E: Engine>(
         &mut self,
+        first: Option<KeyFile<'_>>,
         ptau: &mut PowersFile<'_>,
         secrecy: Secrecy,
     ) -> Result<Setup, SetupError> {
-        let Claimed { vk, powers, setup } = self.claimed::<E>(ptau, secrecy)?;
-        self.lists(&vk)?;
+        let claimed = self.claimed::<E>(ptau, secrecy)?;
+        self.lists(&claimed.vk)?;
         self.watch.progress.enter(KeygenPhase::Points);
-        let source = self.source.as_mut().ok_or(SetupError::NoConstraints)?;
-        let hash = setup.circuit_hash;
-        let spare = verify::check(source, &mut self.file, ptau, &vk, &powers, hash, self.watch)?;
+        let file = &mut self.file;
+        let spare = match first {
+            Some(mut first) => {
+                first_key::check(&mut first, file, ptau, &claimed, secrecy.key, self.watch)?
+            }
+            None => {
+                let source = self.source.as_mut().ok_or(SetupError::NoConstraints)?;
+                verify::check(source, file, ptau, &claimed, self.watch)?
+            }
+        };
+        let Claimed { vk, powers, setup } = claimed;
         // No key of snarkjs has a domain of one element.
         let tau = powers.tau1.ok_or(SetupError::CircuitHash)?;
         if secrecy.key == TestKeys::Refuse {

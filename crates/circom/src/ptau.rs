@@ -6,6 +6,7 @@
 use std::io::{self, Read, Seek, Write};
 
 use crate::contribution::{CONTRIBUTIONS_MAX, count_one_more, no_room};
+use crate::sections::OTHER_CURVE;
 use crate::{AnyFile, Curve, FormatError, PowersContribution, Section, Sections, Writer};
 
 const MAGIC: [u8; 4] = *b"ptau";
@@ -121,9 +122,9 @@ impl<R: Read + Seek> Ptau<R> {
         let curve = Curve::ALL.into_iter().find(|curve| curve.base_modulus().len() == length);
         let mut modulus = vec![0; curve.map_or(0, |curve| curve.base_modulus().len())];
         header.fill(&mut modulus)?;
-        let curve = curve.filter(|curve| curve.base_modulus() == modulus).ok_or_else(|| {
-            FormatError::malformed("is for another curve than bn254 or bls12-381")
-        })?;
+        let curve = curve
+            .filter(|curve| curve.base_modulus() == modulus)
+            .ok_or_else(|| FormatError::malformed(OTHER_CURVE))?;
         let (power, ceremony_power) = (header.u32()?, header.u32()?);
         header.end()?;
         Ok(Ptau { curve, power, ceremony_power, sections })

@@ -6,6 +6,7 @@
 use std::collections::HashMap;
 use std::io::{self, Read, Seek, Write};
 
+use crate::sections::{CUSTOM_GATES, OTHER_CURVE};
 use crate::{AnyFile, Curve, FormatError, Sections, Writer};
 
 const MAGIC: [u8; 4] = *b"r1cs";
@@ -272,7 +273,7 @@ impl<R: Read + Seek> R1csFile<R> {
         let malformed = |reason: &str| Err(FormatError::malformed(reason));
         let mut sections = Sections::open(file, MAGIC, &[VERSION])?;
         if GATES.iter().any(|gate| sections.length(*gate) > 4) {
-            return malformed("has custom gates, which Groth16 cannot prove");
+            return malformed(CUSTOM_GATES);
         }
         let labels = sections.length(LABELS);
         let mut header = sections.section(HEADER)?;
@@ -361,7 +362,7 @@ impl<R: Read + Seek> R1csFile<R> {
 pub(crate) fn read_field<R: Read>(
     header: &mut crate::Section<'_, R>,
 ) -> Result<Curve, FormatError> {
-    let unknown = || FormatError::malformed("is for another curve than bn254 or bls12-381");
+    let unknown = || FormatError::malformed(OTHER_CURVE);
     if header.u32()? != 32 {
         return Err(unknown());
     }

@@ -10,6 +10,12 @@ const SECTIONS_MAX: u32 = 64;
 
 const ENDS_EARLY: &str = "ends too early";
 const PAST_END: &str = "goes past the end of the file";
+pub(crate) const OTHER_CURVE: &str = "is for another curve than bn254 or bls12-381";
+pub(crate) const CUSTOM_GATES: &str = "has custom gates, which Groth16 cannot prove";
+pub(crate) const PLONK_KEY: &str =
+    "is a PLONK key, and zkpnet proves only Groth16: make a key with `zkpnet groth16 setup`";
+pub(crate) const FFLONK_KEY: &str =
+    "is a FFLONK key, and zkpnet proves only Groth16: make a key with `zkpnet groth16 setup`";
 
 /// Why a file cannot be used. The message names no value of a witness.
 #[derive(Debug, thiserror::Error)]
@@ -33,6 +39,15 @@ impl FormatError {
     #[must_use]
     pub fn is_cut_short(&self) -> bool {
         matches!(self, Self::Malformed(reason) if reason == ENDS_EARLY || reason.ends_with(PAST_END))
+    }
+
+    /// Whether the file may be intact, but has another curve or proof system. This type is
+    /// exhaustive, so constants stand in for variants. No file or name can produce one of them.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_unsupported(&self) -> bool {
+        let kinds = [OTHER_CURVE, CUSTOM_GATES, PLONK_KEY, FFLONK_KEY];
+        matches!(self, Self::Malformed(reason) if kinds.contains(&reason.as_str()))
     }
 }
 

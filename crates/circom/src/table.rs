@@ -163,7 +163,7 @@ impl InputTable {
             let Some(slot) = self.find(entry.hash) else {
                 // Inputs of length 0 are in no table. snarkjs takes `[]` under any name.
                 if self.is_whole && entry.count > 0 {
-                    return Err(InputError::unknown(entry.name, schema));
+                    return Err(self.unknown(entry.name, schema));
                 }
                 return read_values(&entry, schema, curve).map(drop);
             };
@@ -193,6 +193,20 @@ impl InputTable {
         }
         let count = InputError::Count { given: count, expected: self.values as usize };
         Err(first_empty.or(missing).unwrap_or(count))
+    }
+
+    /// Explains a name that no input has. It may be a field of an object that stands for a number,
+    /// as libraries for large numbers write them.
+    fn unknown(&self, name: &str, schema: Option<&Schema>) -> InputError {
+        let holder = name.split_once('.').and_then(|(before, _)| before.split('[').next());
+        let is_no_bus = |own: InputSlot| {
+            let is_field = |slot: &InputSlot| (own.start..own.end()).contains(&slot.start);
+            !self.slots.iter().any(|slot| slot.hash != own.hash && is_field(slot))
+        };
+        match holder.filter(|input| self.find(name_hash(input.as_bytes())).is_some_and(is_no_bus)) {
+            Some(input) => InputError::NotAnInteger(printable(input)),
+            None => InputError::unknown(name, schema),
+        }
     }
 
     /// Names an input that has no values.

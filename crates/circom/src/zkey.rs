@@ -10,6 +10,7 @@ use crate::contribution::{
     CONTRIBUTIONS_MAX, PARAMETERS_MAX, count_one_more, no_room, read_parameters, write_parameters,
 };
 use crate::r1cs::read_field;
+use crate::sections::{FFLONK_KEY, OTHER_CURVE, PLONK_KEY};
 use crate::{AnyFile, Beacon, Curve, FormatError, Section, Sections, Writer};
 
 pub(crate) const MAGIC: [u8; 4] = *b"zkey";
@@ -208,7 +209,7 @@ fn read_header(sections: &mut Sections<impl Read + Seek>) -> Result<ZkeyHeader, 
     let mut section = sections.section(HEADER)?;
     let base_bytes = section.u32()? as usize;
     if !Curve::ALL.iter().any(|curve| curve.base_modulus().len() == base_bytes) {
-        return malformed("is for another curve than bn254 or bls12-381".into());
+        return malformed(OTHER_CURVE.into());
     }
     let mut base = vec![0; base_bytes];
     section.fill(&mut base)?;
@@ -244,15 +245,12 @@ fn read_header(sections: &mut Sections<impl Read + Seek>) -> Result<ZkeyHeader, 
 }
 
 fn check_protocol(protocol: u32) -> Result<(), FormatError> {
-    let name = match protocol {
+    Err(FormatError::malformed(match protocol {
         GROTH16 => return Ok(()),
-        PLONK => "PLONK",
-        FFLONK => "FFLONK",
-        _ => return Err(FormatError::malformed("is no key for Groth16")),
-    };
-    Err(FormatError::malformed(format!(
-        "is a {name} key, and zkpnet proves only Groth16: make a key with `zkpnet groth16 setup`"
-    )))
+        PLONK => PLONK_KEY,
+        FFLONK => FFLONK_KEY,
+        _ => "is no key for Groth16",
+    }))
 }
 
 fn read_contribution<R: Read>(

@@ -5,7 +5,8 @@
 
 use super::progress::with_progress;
 use crate::waiting::Waiting;
-use crate::{host, is_snarkjs, print_line};
+use crate::{is_snarkjs, print_line, print_warning};
+use std::cell::RefCell;
 use std::io::{self, Write as _};
 use std::time::{Duration, Instant};
 use zkpnet_groth16::{KeygenProgress, Stop};
@@ -18,34 +19,66 @@ pub(super) fn say(level: &str, text: &str) {
 
 /// As [`say`], for lines that are the result of a command.
 pub(super) fn try_to_say(level: &str, text: &str) -> io::Result<()> {
-    if host::takes_line(level, text) {
-        return Ok(());
-    }
     let name = if is_snarkjs() { "snarkJS" } else { "zkpnet" };
     print_line(&format!("{:7} {name}: {text}", format!("[{level}]")))
 }
 
-/// Prints a hash in snarkjs' form, so that participants can compare the output of both programs.
-pub(super) fn say_hash(title: &str, hash: &[u8; 64]) {
-    host::with(|host| host.hashes.push(*hash));
-    let line = |bytes: &[u8]| bytes.chunks(4).map(hex::encode).collect::<Vec<_>>().join(" ");
-    let lines: Vec<String> = hash.chunks(16).map(line).collect();
-    say("INFO", &format!("{title}:\n\t\t{}", lines.join("\n\t\t")));
-}
+/// The level and the text of a line.
+pub type Line = (&'static str, String);
 
-/// Tells the user which step a command is at.
+/// Tells the user what a command does.
 pub(super) struct Console {
     is_verbose: bool,
+    caller: Option<Caller>,
+}
+
+/// A program that has called the command as a function. Such a command prints nothing, and changes
+/// no setting of the process.
+struct Caller {
+    stop: Stop,
+    lines: RefCell<Vec<Line>>,
 }
 
 impl Console {
     pub(super) const fn new(is_verbose: bool) -> Self {
-        Self { is_verbose }
+        Self { is_verbose, caller: None }
+    }
+
+    /// A console that keeps its lines.
+    pub(super) fn of_function(stop: Stop) -> Self {
+        Self { is_verbose: false, caller: Some(Caller { stop, lines: RefCell::default() }) }
+    }
+
+    pub(super) const fn is_of_function(&self) -> bool {
+        self.caller.is_some()
+    }
+
+    pub(super) fn into_lines(self) -> Vec<Line> {
+        self.caller.map(|caller| caller.lines.into_inner()).unwrap_or_default()
+    }
+
+    pub(super) fn say(&self, level: &'static str, text: &str) {
+        match &self.caller {
+            Some(caller) => caller.lines.borrow_mut().push((level, text.into())),
+            None => say(level, text),
+        }
+    }
+
+    /// As [`Self::say`], but a command prints this to standard error.
+    pub(super) fn warn(&self, text: &str) {
+        if self.is_of_function() { self.say("WARN", text) } else { print_warning(text) }
+    }
+
+    /// Uses snarkjs' form, so that participants can compare the output of both programs.
+    pub(super) fn say_hash(&self, title: &str, hash: &[u8; 64]) {
+        let line = |bytes: &[u8]| bytes.chunks(4).map(hex::encode).collect::<Vec<_>>().join(" ");
+        let lines: Vec<String> = hash.chunks(16).map(line).collect();
+        self.say("INFO", &format!("{title}:\n\t\t{}", lines.join("\n\t\t")));
     }
 
     /// Runs a step, and names it on a terminal meanwhile. `work` gets the circuit's `log()`.
     pub(super) fn step<T>(&self, name: &str, work: impl FnOnce(Log<'_>) -> T) -> T {
-        if host::exists() {
+        if self.is_of_function() {
             return work(None);
         }
         let (began, waiting) = (Instant::now(), Waiting::new(name));
@@ -62,8 +95,8 @@ impl Console {
         name: &str,
         work: impl FnOnce(&KeygenProgress, &Stop) -> T,
     ) -> T {
-        if let Some(stop) = host::with(|host| host.stop.clone()) {
-            return work(&KeygenProgress::default(), &stop);
+        if let Some(caller) = &self.caller {
+            return work(&KeygenProgress::default(), &caller.stop);
         }
         let began = Instant::now();
         let result = with_progress(name, |progress| work(progress, &Stop::new()));

@@ -5,6 +5,8 @@ use super::console::{Console, say};
 use super::files::{check_place_for_key, open, open_key};
 use crate::Verdict;
 use crate::output_file::write_large_file;
+use crate::place::Target;
+use crate::test_keys::admit;
 use anyhow::{Context as _, anyhow, ensure};
 use std::path::Path;
 use zkpnet_circom::ArkworksKey;
@@ -12,13 +14,13 @@ use zkpnet_groth16::circom::{ConvertError, convert_arkworks};
 
 pub(super) fn convert_key(args: &ConvertArgs, console: &Console) -> anyhow::Result<Verdict> {
     let ConvertArgs { arkzkey, zkey, test_keys } = args;
-    let mut old = open("zkey", arkzkey, ArkworksKey::open)?;
-    check_place_for_key(zkey)?;
+    let mut old = open("zkey", &arkzkey.into(), ArkworksKey::open)?;
+    check_place_for_key(&Target::Path(zkey))?;
     check_replaced(zkey)
         .with_context(|| format!("cannot write {} unless you remove it first", zkey.display()))?;
-    super::instructions::choose()?;
+    super::instructions::choose(console)?;
     let write = |choice| {
-        write_large_file(zkey, |file| {
+        write_large_file(&mut Target::Path(zkey), |file| {
             let converted = console.long_step("converting the key", |progress, stop| {
                 convert_arkworks(old.as_any_file(), file, choice, progress, stop)
             });
@@ -30,7 +32,7 @@ pub(super) fn convert_key(args: &ConvertArgs, console: &Console) -> anyhow::Resu
     };
     let is_forgeable =
         |error: &anyhow::Error| error.downcast_ref().is_some_and(ConvertError::is_forgeable);
-    let written = test_keys.admit("this key", write, is_forgeable);
+    let written = admit("this key", write, is_forgeable, test_keys.choice(), console);
     written.with_context(|| format!("{} was not converted", arkzkey.display()))?;
     let trust = "Keys of arkworks record no ceremony, so you must trust whoever made this one.";
     say("INFO", &format!("Wrote {}, with the same verification key. {trust}", zkey.display()));
@@ -42,7 +44,7 @@ fn check_replaced(path: &Path) -> anyhow::Result<()> {
     if !path.metadata().is_ok_and(|file| file.len() > 0) {
         return Ok(());
     }
-    let mut key = open_key(path)?;
+    let mut key = open_key(&path.into())?;
     let has_contributions = key.has_setup_record() && !key.setup_record()?.contributions.is_empty();
     ensure!(!has_contributions, "it has the record of a ceremony, which the new key would lack");
     Ok(())

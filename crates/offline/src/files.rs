@@ -1,71 +1,69 @@
 //! The large files of the offline commands: opens them, and writes new ones.
 
-use super::console::{Console, say};
-use crate::host::{self, Coded};
+use super::console::Console;
+use crate::code::Coded;
 use crate::output_file::{check_place_for_large_file, write_large_file};
+use crate::place::{Input, Target};
 use anyhow::anyhow;
-use std::path::Path;
 use zkpnet_circom::{FormatError, Ptau, R1csFile, Zkey};
 use zkpnet_groth16::circom::steps::{Output, Step, StepError};
-use zkpnet_prover::binding::Code;
 use zkpnet_prover::files::{self, LoadError, Reader};
 
 /// Every file is pinned, so that a command uses exactly the bytes that it has checked.
 pub(super) fn open<T>(
     kind: &'static str,
-    path: &Path,
+    file: &Input,
     parse: fn(Reader) -> Result<T, FormatError>,
 ) -> anyhow::Result<T> {
-    let opened = files::open(kind, host::input(path)).and_then(|file| {
+    let opened = files::open(kind, file.source()).and_then(|file| {
         let parsed = file.pinned().map_err(FormatError::Io).and_then(parse);
         parsed.map_err(|error| LoadError::from_format(kind, &error))
     });
     opened.map_err(|error| match error.is_of_system() {
-        true => anyhow!("cannot read {}: {}", path.display(), error.reason),
-        false => Coded(Code::INVALID_FILE, format!("{} {}", path.display(), error.reason)).into(),
+        true => anyhow!("cannot read {file}: {}", error.reason),
+        false => Coded::of_file(&error, format!("{file} {}", error.reason)).into(),
     })
 }
 
-pub(super) fn open_key(path: &Path) -> anyhow::Result<Zkey<Reader>> {
-    open("zkey", path, Zkey::open)
+pub(super) fn open_key(file: &Input) -> anyhow::Result<Zkey<Reader>> {
+    open("zkey", file, Zkey::open)
 }
 
-pub(super) fn open_powers(path: &Path) -> anyhow::Result<Ptau<Reader>> {
-    open("ptau", path, Ptau::open)
+pub(super) fn open_powers(file: &Input) -> anyhow::Result<Ptau<Reader>> {
+    open("ptau", file, Ptau::open)
 }
 
-pub(super) fn open_constraints(path: &Path) -> anyhow::Result<R1csFile<Reader>> {
-    open("r1cs", path, R1csFile::open)
+pub(super) fn open_constraints(file: &Input) -> anyhow::Result<R1csFile<Reader>> {
+    open("r1cs", file, R1csFile::open)
 }
 
-pub(super) fn say_unchecked(path: &Path, unknown_sections: &[u32]) {
+pub(super) fn say_unchecked(file: &Input, unknown_sections: &[u32], console: &Console) {
     for number in unknown_sections {
-        say(
-            "WARN",
-            &format!("Section {number} of {} is unknown, and was not checked.", path.display()),
-        );
+        let text = format!("Section {number} of {file} is unknown, and was not checked.");
+        console.say("WARN", &text);
     }
 }
 
-pub(super) fn check_place_for_key(path: &Path) -> anyhow::Result<()> {
-    check_place_for_large_file(path, b"zkey", "proving key")
+pub(super) fn check_place_for_key(to: &Target<'_>) -> anyhow::Result<()> {
+    to.path().map_or(Ok(()), |path| check_place_for_large_file(path, b"zkey", "proving key"))
 }
 
-pub(super) fn check_place_for_powers(path: &Path) -> anyhow::Result<()> {
-    check_place_for_large_file(path, b"ptau", ".ptau file")
+pub(super) fn check_place_for_powers(to: &Target<'_>) -> anyhow::Result<()> {
+    to.path().map_or(Ok(()), |path| check_place_for_large_file(path, b"ptau", ".ptau file"))
 }
 
 /// Runs a step of a ceremony. The new file appears only when it is complete.
 pub(super) fn write_step<T>(
     name: &str,
-    path: &Path,
+    to: &mut Target<'_>,
     console: &Console,
     work: impl FnOnce(Step<'_>, &mut dyn Output) -> Result<T, StepError>,
 ) -> anyhow::Result<T> {
-    write_large_file(path, |file| {
+    let place = to.to_string();
+    write_large_file(to, |file| {
         let made = console.long_step(name, |progress, stop| work(Step::new(progress, stop), file));
         made.map_err(|error| match error {
-            StepError::Output(cause) => anyhow!("cannot write {}: {cause}", path.display()),
+            StepError::Output(cause) => anyhow!("cannot write {place}: {cause}"),
             other => other.into(),
         })
     })

@@ -4,11 +4,12 @@ use super::console::{Console, say};
 use super::wtns::{read_witness, reduce};
 use super::zkey::verifier_of;
 use super::{FullProveArgs, LIMITS, ProofFiles, ProveArgs, VerifyArgs};
+use crate::code::Coded;
 use crate::output_file::{Readers, check_places, write_files};
 use crate::test_keys::{self, TestKeyOption};
 use crate::typed_file::{read_inputs, read_json, read_public};
 use crate::{Verdict, in_words};
-use anyhow::{Context as _, anyhow};
+use anyhow::Context as _;
 use std::mem::ManuallyDrop;
 use std::path::Path;
 use std::time::Instant;
@@ -45,7 +46,7 @@ pub(super) fn prove(args: &ProveArgs, console: &Console) -> anyhow::Result<Verdi
 
 pub(super) fn prove_witness(args: &ProveArgs, console: &Console) -> anyhow::Result<Proof> {
     args.out.check(&[&args.zkey, &args.witness])?;
-    let witness = read_witness(&args.witness)?;
+    let witness = read_witness(&(&args.witness).into())?;
     let prover = load(None, &args.zkey, args.test_keys, console)?;
     run(&prover, &witness, console).with_context(|| no_proof_for(&args.witness))
 }
@@ -61,11 +62,11 @@ fn load(
     option: TestKeyOption,
     console: &Console,
 ) -> anyhow::Result<ManuallyDrop<Circuit>> {
-    super::instructions::choose()?;
+    super::instructions::choose(console)?;
     let choice = option.choice();
     if matches!(choice, TestKeys::Allow) {
         // This warns about a test key. It reads only a small part of the file.
-        verifier_of(zkey, option)?;
+        verifier_of(&zkey.into(), choice, console)?;
     }
     let mut loader = Loader::new(zkey).test_keys(choice).limits(LIMITS).generator_cache(true);
     if let Some(wasm) = wasm {
@@ -75,7 +76,10 @@ fn load(
         |refused| {
             let file = wasm.filter(|_| refused.file == "wasm").unwrap_or(zkey);
             let reason = format!("{}: {}", file.display(), refused.reason);
-            if refused.is_forgeable() { test_keys::refusal(&reason) } else { anyhow!(reason) }
+            match refused.is_forgeable() {
+                true => test_keys::refusal(&reason, console),
+                false => Coded::of_file(&refused, reason).into(),
+            }
         },
     )
 }

@@ -6,14 +6,17 @@
 //! those of snarkjs: 0 done, 1 invalid or failed, 99 wrong usage.
 
 mod ceremony;
+mod code;
 mod console;
 mod contents;
 mod convert;
 mod files;
+#[doc(hidden)]
+pub mod functions;
 mod groth16;
-mod host;
 mod instructions;
 pub mod output_file;
+mod place;
 mod prepare;
 pub mod print;
 #[doc(hidden)]
@@ -64,7 +67,7 @@ static IS_SNARKJS: AtomicBool = AtomicBool::new(false);
 
 /// Whether the user knows these commands by snarkjs' name.
 fn is_snarkjs() -> bool {
-    IS_SNARKJS.load(Relaxed) || host::exists()
+    IS_SNARKJS.load(Relaxed)
 }
 
 /// The result of a command that ran, and its exit code.
@@ -363,7 +366,7 @@ pub fn run_powers(args: &PowersArgs) -> Verdict {
 
 impl PowersArgs {
     fn run(&self) -> anyhow::Result<Verdict> {
-        ceremony::powers::run(&self.command, &Console::new(self.verbosity.verbose))
+        done(ceremony::powers::run(&self.command, &Console::new(self.verbosity.verbose)))
     }
 }
 
@@ -373,10 +376,11 @@ pub fn run_r1cs(args: &R1csArgs) -> Verdict {
 
 impl R1csArgs {
     fn run(&self) -> anyhow::Result<Verdict> {
+        let console = Console::new(self.verbosity.verbose);
         match &self.command {
-            R1csCommand::Info(args) => ceremony::keys::info(args),
+            R1csCommand::Info(args) => done(ceremony::keys::info(&(&args.r1cs).into(), &console)),
             R1csCommand::Print(args) => contents::constraints::print(args),
-            R1csCommand::Export(export) => export.run(),
+            R1csCommand::Export(export) => done(export.run(&console)),
         }
     }
 }
@@ -392,7 +396,7 @@ impl Groth16Args {
             Groth16Command::Fullprove(args) => groth16::full_prove(args, &console),
             Groth16Command::Prove(args) => groth16::prove(args, &console),
             Groth16Command::Verify(args) => groth16::verify(args, &console),
-            Groth16Command::Setup(args) => ceremony::keys::setup(args, &console),
+            Groth16Command::Setup(args) => done(args.run(&console)),
         }
     }
 }
@@ -408,8 +412,10 @@ impl WtnsArgs {
             WtnsCommand::Calculate(files) | WtnsCommand::Debug { files, .. } => {
                 wtns::calculate(files, &console)
             }
-            WtnsCommand::Export(export) => export.run(),
-            WtnsCommand::Check(args) => wtns::check(args, &console),
+            WtnsCommand::Export(export) => done(export.run(&console)),
+            WtnsCommand::Check(CheckArgs { r1cs, witness }) => {
+                wtns::check(&r1cs.into(), &witness.into(), &console)
+            }
         }
     }
 }
@@ -422,19 +428,24 @@ impl ZkeyArgs {
     fn run(&self) -> anyhow::Result<Verdict> {
         let console = Console::new(self.verbosity.verbose);
         match &self.command {
-            ZkeyCommand::Contribute(args) => ceremony::keys::contribute(args, &console),
-            ZkeyCommand::Beacon(args) => ceremony::keys::beacon(args, &console),
-            ZkeyCommand::Verify(args) => ceremony::keys::verify(args, &console),
+            ZkeyCommand::Contribute(args) => done(args.run(&console)),
+            ZkeyCommand::Beacon(args) => done(args.add_to_key(&console)),
+            ZkeyCommand::Verify(args) => done(args.run(&console)),
             ZkeyCommand::Export(command) => match command {
                 ExportCommand::Verificationkey(args) => zkey::export_key(args, &console),
                 ExportCommand::Solidityverifier(args) => zkey::export_contract(args, &console),
                 ExportCommand::Soliditycalldata(args) => zkey::print_calldata(args),
-                ExportCommand::Json(export) => export.run(),
+                ExportCommand::Json(export) => done(export.run(&console)),
             },
             ZkeyCommand::Prepare(args) => prepare::prepare_key(args, &console),
             ZkeyCommand::Convert(args) => convert::convert_key(args, &console),
         }
     }
+}
+
+/// The verdict of a command that either succeeds or fails.
+fn done<T>(result: anyhow::Result<T>) -> anyhow::Result<Verdict> {
+    result.map(|_| Verdict::Done)
 }
 
 /// A command line for hints and examples. It names the program that the user has.

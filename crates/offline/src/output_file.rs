@@ -2,7 +2,7 @@
 //! a part of it. A command checks the places before its work, so that wrong arguments destroy
 //! nothing.
 
-use crate::host;
+use crate::place::{Target, write_to_memory};
 use crate::system::unnamed;
 use anyhow::{Context as _, bail, ensure};
 use std::fs::{self, File, OpenOptions};
@@ -96,11 +96,6 @@ fn check_folder(path: &Path) -> anyhow::Result<()> {
 
 /// Writes files that belong together. None is replaced until all are on the disk.
 pub(super) fn write_files(files: &[(&Path, &[u8])], readers: Readers) -> anyhow::Result<()> {
-    if let [(path, content)] = files
-        && host::is_output(path)
-    {
-        return host::write(|file| Ok(file.write_all(content)?));
-    }
     let failed = |path: &Path| format!("cannot write {}", path.display());
     let mut drafts = Vec::new();
     for (path, content) in files {
@@ -122,13 +117,14 @@ pub(super) fn write_files(files: &[(&Path, &[u8])], readers: Readers) -> anyhow:
 
 /// Writes a text of any size from its beginning to its end.
 pub(super) fn write_text(
-    path: &Path,
+    to: &mut Target<'_>,
     readers: Readers,
     write: impl FnOnce(&mut dyn Write) -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {
-    if host::is_output(path) {
-        return host::write(|file| write(file));
-    }
+    let path = match to {
+        Target::Path(path) => *path,
+        Target::Memory(content) => return write_to_memory(content, |file| write(file)),
+    };
     let fill = |file: &File| {
         let mut buffered = BufWriter::new(file);
         write(&mut buffered)?;
@@ -151,9 +147,6 @@ pub(super) fn check_place_for_large_file(
     magic: &[u8; 4],
     kind: &str,
 ) -> anyhow::Result<()> {
-    if host::is_output(path) {
-        return Ok(());
-    }
     check_folder(path)?;
     let is_file = !is_stream(path) && path != Path::new("-");
     ensure!(is_file, "cannot write {}: it is no regular file", path.display());
@@ -174,12 +167,13 @@ pub(super) fn check_place_for_large_file(
 /// `write` should own an input that may be the same file, so that it is closed in time. On Windows,
 /// not every file system can replace an open file.
 pub(super) fn write_large_file<T>(
-    path: &Path,
+    to: &mut Target<'_>,
     write: impl FnOnce(&mut dyn Output) -> anyhow::Result<T>,
 ) -> anyhow::Result<T> {
-    if host::is_output(path) {
-        return host::write(|file| write(file));
-    }
+    let path = match to {
+        Target::Path(path) => *path,
+        Target::Memory(content) => return write_to_memory(content, |file| write(file)),
+    };
     let failed = || format!("cannot write {}", path.display());
     let mut draft = Draft::new(path, Readers::Anyone).with_context(failed)?;
     let made = write(&mut draft.file)?;

@@ -6,6 +6,7 @@ use super::files::{check_place_for_key, open_key};
 use super::zkey::verifier_of;
 use crate::Verdict;
 use crate::output_file::write_large_file;
+use crate::place::Target;
 use anyhow::{Context as _, anyhow, ensure};
 use std::io::BufWriter;
 use std::path::Path;
@@ -15,13 +16,13 @@ use zkpnet_prover::files::{Reader, read_constraints};
 
 pub(super) fn prepare_key(args: &PrepareArgs, console: &Console) -> anyhow::Result<Verdict> {
     let PrepareArgs { zkey, prepared, r1cs, test_keys } = args;
-    check_place_for_key(prepared)?;
-    let mut key = open_key(zkey)?;
+    check_place_for_key(&Target::Path(prepared))?;
+    let mut key = open_key(&zkey.into())?;
     check_replaced(prepared, &mut key).with_context(|| {
         format!("cannot write {} unless you remove it first", prepared.display())
     })?;
-    super::instructions::choose()?;
-    verifier_of(zkey, *test_keys)?;
+    super::instructions::choose(console)?;
+    verifier_of(&zkey.into(), test_keys.choice(), console)?;
     let read = |path: &std::path::PathBuf| {
         read_constraints(path).map_err(|refused| anyhow!("{}: {}", path.display(), refused.reason))
     };
@@ -30,12 +31,12 @@ pub(super) fn prepare_key(args: &PrepareArgs, console: &Console) -> anyhow::Resu
         prepare(r1cs.as_ref(), &mut key, test_keys.choice(), progress, stop)
     });
     let points = points.map_err(|error| anyhow!("{}: {error}", zkey.display()))?;
-    write_large_file(prepared, move |file| {
+    write_large_file(&mut Target::Path(prepared), move |file| {
         let written = points.write(&mut key, BufWriter::new(file));
         written.with_context(|| format!("cannot write {}", prepared.display()))
     })
     .with_context(|| format!("{} was not prepared", zkey.display()))?;
-    let uses = "Prove with it, or give it to `zkpnet circuit add --replace`.";
+    let uses = "Prove with it, or add it to a service in place of the original.";
     say("INFO", &format!("Wrote {}. {uses}", prepared.display()));
     Ok(Verdict::Done)
 }
@@ -46,7 +47,7 @@ fn check_replaced(path: &Path, key: &mut Zkey<Reader>) -> anyhow::Result<()> {
     if !path.metadata().is_ok_and(|file| file.len() > 0) {
         return Ok(());
     }
-    let mut old = open_key(path)?;
+    let mut old = open_key(&path.into())?;
     ensure!(is_same_circuit(&mut old, key)?, "it is the key of another circuit");
     if old.header() != key.header() {
         ensure!(old.is_prepared(), "it is another key of this circuit");

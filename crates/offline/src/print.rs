@@ -84,9 +84,7 @@ pub fn print_error(text: &str) {
 
 /// Prints `warning: …` to standard error and ignores failures.
 pub fn print_warning(text: &str) {
-    if !crate::host::takes_line("WARN", text) {
-        tell(&format!("warning: {text}"));
-    }
+    tell(&format!("warning: {text}"));
 }
 
 /// Prints a line to standard error and ignores failures.

@@ -10,7 +10,7 @@ use std::ffi::OsString;
 type Spellings = (&'static str, &'static [&'static str]);
 
 /// The last lines are incomplete commands, for which clap prints the help.
-const COMMANDS: [Spellings; 31] = [
+const COMMANDS: [Spellings; 32] = [
     ("groth16 fullprove", &["g16f", "g16i"]),
     ("groth16 prove", &["g16p", "zpw", "zksnark proof", "proof"]),
     ("groth16 verify", &["g16v", "verify"]),
@@ -22,6 +22,7 @@ const COMMANDS: [Spellings; 31] = [
     ("zkey export soliditycalldata", &["zkesc", "generatecall"]),
     ("zkey contribute", &["zkc"]),
     ("zkey beacon", &["zkb"]),
+    ("zkey verify init", &["zkvi"]),
     ("zkey verify", &["zkey verify r1cs", "zkv", "zkvr"]),
     ("powersoftau new", &["ptn"]),
     ("powersoftau contribute", &["ptc"]),
@@ -45,7 +46,7 @@ const COMMANDS: [Spellings; 31] = [
 ];
 
 /// The other commands of snarkjs.
-const LACKING: [Spellings; 20] = [
+const LACKING: [Spellings; 19] = [
     ("powersoftau export challenge", &["ptec"]),
     ("powersoftau challenge contribute", &["ptcc"]),
     ("powersoftau import response", &["ptir"]),
@@ -54,7 +55,6 @@ const LACKING: [Spellings; 20] = [
     ("zkey export bellman", &["zkeb"]),
     ("zkey bellman contribute", &["zkbc"]),
     ("zkey import bellman", &["zkib"]),
-    ("zkey verify init", &["zkvi"]),
     ("plonk setup", &["pks"]),
     ("plonk prove", &["pkp"]),
     ("plonk fullprove", &["pkf"]),
@@ -302,6 +302,7 @@ mod tests {
             ("ptc a b -e -x7 -n -v", "powersoftau contribute a b --entropy=-x7 --name= --verbose"),
             ("info a", "r1cs info a"),
             ("zkey verify r1cs a b c", "zkey verify a b c"),
+            ("-v ZKVI a b c", "zkey verify init a b c --verbose"),
             ("zkey new", "groth16 setup"),
             ("pt2 a b", "powersoftau prepare phase2 a b"),
         ] {

@@ -4,6 +4,7 @@
 //! so all of them give the same result as for a clean file. Errors name the file, and never quote
 //! it: it may be secret.
 
+use crate::place::Input;
 use anyhow::{Context as _, anyhow, ensure};
 use serde::de::IgnoredAny;
 use serde_json::Value;
@@ -21,18 +22,22 @@ const TOKEN_BYTES_MAX: u64 = 64 << 10;
 
 /// Reads a file of at most `bytes_max` bytes. `-` is standard input.
 pub fn read_bytes(file: &Path, bytes_max: u64) -> anyhow::Result<Zeroizing<Vec<u8>>> {
+    read_input(&file.into(), bytes_max)
+}
+
+pub(crate) fn read_input(file: &Input, bytes_max: u64) -> anyhow::Result<Zeroizing<Vec<u8>>> {
     let (mut bytes, limit) = (Zeroizing::new(Vec::new()), bytes_max.saturating_add(1));
-    let read = if file == Path::new("-") {
+    let read = if file.path() == Some(Path::new("-")) {
         io::stdin().lock().take(limit).read_to_end(&mut bytes)
     } else {
-        crate::host::input(file).open().and_then(|open| {
+        file.source().open().and_then(|open| {
             // A witness is large, and a buffer that grows is copied and wiped again and again.
             bytes.try_reserve_exact(open.length.min(limit) as usize)?;
             open.take(limit).read_to_end(&mut bytes)
         })
     };
-    read.with_context(|| format!("cannot read {}", file.display()))?;
-    ensure!(bytes.len() as u64 <= bytes_max, "{} is larger than {bytes_max} bytes", file.display());
+    read.with_context(|| format!("cannot read {file}"))?;
+    ensure!(bytes.len() as u64 <= bytes_max, "{file} is larger than {bytes_max} bytes");
     Ok(bytes)
 }
 

@@ -1,14 +1,14 @@
 //! `zkpnet wtns`: computes and checks witnesses.
 
-use super::console::{Console, say};
-use super::{CalculateArgs, CheckArgs, LIMITS};
-use crate::host::{self, Coded};
+use super::console::Console;
+use super::{CalculateArgs, LIMITS};
+use crate::code::Coded;
 use crate::output_file::{Readers, check_places, write_files};
-use crate::typed_file::{is_witness, read_bytes, read_inputs};
+use crate::place::Input;
+use crate::typed_file::{is_witness, read_input, read_inputs};
 use crate::{Verdict, print_warning};
-use anyhow::{anyhow, ensure};
+use anyhow::ensure;
 use std::io::Cursor;
-use std::path::Path;
 use zeroize::Zeroizing;
 use zkpnet_circom::{Curve, Witness};
 use zkpnet_groth16::circom::check_witness;
@@ -17,15 +17,14 @@ use zkpnet_prover::environment::{STRICT_INPUTS, is_set};
 use zkpnet_prover::{calculator::KeylessCalculator, files::read_r1cs};
 
 /// The bytes of a `.wtns` file.
-pub(super) fn read_witness(file: &Path) -> anyhow::Result<Zeroizing<Vec<u8>>> {
-    let bytes = read_bytes(file, u64::MAX)?;
+pub(super) fn read_witness(file: &Input) -> anyhow::Result<Zeroizing<Vec<u8>>> {
+    let bytes = read_input(file, u64::MAX)?;
     ensure!(
         is_witness(&bytes),
         Coded(
             Code::INVALID_FILE,
             format!(
-                "{} is not a witness (.wtns); `{}` makes one from inputs",
-                file.display(),
+                "{file} is not a witness (.wtns); `{}` makes one from inputs",
                 crate::line("wtns calculate")
             )
         )
@@ -33,9 +32,10 @@ pub(super) fn read_witness(file: &Path) -> anyhow::Result<Zeroizing<Vec<u8>>> {
     Ok(bytes)
 }
 
-pub(super) fn read_values(file: &Path) -> anyhow::Result<Witness> {
-    Witness::read(Cursor::new(&*read_witness(file)?))
-        .map_err(|error| Coded(Code::INVALID_FILE, format!("{} {error}", file.display())).into())
+pub(super) fn read_values(file: &Input) -> anyhow::Result<Witness> {
+    Witness::read(Cursor::new(&*read_witness(file)?)).map_err(|error| {
+        Coded(Code::of_file(error.is_unsupported()), format!("{file} {error}")).into()
+    })
 }
 
 /// Gives inputs at or above the modulus the meaning that they have in snarkjs.
@@ -51,13 +51,13 @@ pub(super) fn reduce(inputs: &mut Vec<u8>, field: Option<Curve>) {
 pub(super) fn calculate(args: &CalculateArgs, console: &Console) -> anyhow::Result<Verdict> {
     check_places(&[&args.witness], "wtns", &[&args.wasm, &args.input])?;
     let mut inputs = read_inputs(&args.input, u64::MAX)?;
+    let failed = format!("no witness for {} from {}", args.input.display(), args.wasm.display());
     let witness = console.step("computing the witness", |log| {
-        let calculator = KeylessCalculator::load(&(&args.wasm).into(), LIMITS, true)?;
+        let calculator = KeylessCalculator::load(&(&args.wasm).into(), LIMITS, true)
+            .map_err(|error| Coded::of_file(&error, format!("{failed}: {error}")))?;
         reduce(&mut inputs, calculator.input_field());
-        anyhow::Ok(calculator.witness(&inputs, log)?)
-    });
-    let witness = witness.map_err(|error| {
-        anyhow!("no witness for {} from {}: {error}", args.input.display(), args.wasm.display())
+        let witness = calculator.witness(&inputs, log);
+        witness.map_err(|error| Coded(Code::FAILED, format!("{failed}: {error}")))
     })?;
     let mut bytes = Zeroizing::new(Vec::new());
     witness.write(Cursor::new(&mut *bytes))?;
@@ -65,19 +65,19 @@ pub(super) fn calculate(args: &CalculateArgs, console: &Console) -> anyhow::Resu
     Ok(Verdict::Done)
 }
 
-pub(super) fn check(args: &CheckArgs, console: &Console) -> anyhow::Result<Verdict> {
-    let r1cs = console.step("reading the constraints", |_| read_r1cs(host::input(&args.r1cs)));
+pub(super) fn check(file: &Input, witness: &Input, console: &Console) -> anyhow::Result<Verdict> {
+    let r1cs = console.step("reading the constraints", |_| read_r1cs(file.source()));
     let r1cs = r1cs.map_err(|refused| {
-        Coded(Code::INVALID_FILE, format!("{}: {}", args.r1cs.display(), refused.reason))
+        Coded(Code::of_file(refused.is_unsupported()), format!("{file}: {}", refused.reason))
     })?;
-    let witness = read_values(&args.witness)?;
+    let witness = read_values(witness)?;
     Ok(match console.step("checking the witness", |_| check_witness(&r1cs, &witness)) {
         Ok(()) => {
-            say("INFO", "WITNESS IS CORRECT");
+            console.say("INFO", "WITNESS IS CORRECT");
             Verdict::Done
         }
         Err(reason) => {
-            say("WARN", &format!("WITNESS IS NOT CORRECT: {reason}"));
+            console.say("WARN", &format!("WITNESS IS NOT CORRECT: {reason}"));
             Verdict::No
         }
     })

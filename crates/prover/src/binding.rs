@@ -70,22 +70,8 @@ pub fn calldata(proof: &str, public: &str) -> Result<String, Error> {
     Ok(snarkjs::solidity_calldata(&proof, &read_signals(public, proof.curve)?))
 }
 
-/// Whether an error is about a file that snarkjs can use, and we cannot. The released types of
-/// errors are exhaustive, so only the words tell. `bindings/tests/forward.mjs` tests each of them.
-pub fn is_only_for_snarkjs(message: &str) -> bool {
-    let signs = [
-        "comes from circom 0.5",
-        "its field is neither",
-        "is for another curve than bn254",
-        "has custom gates",
-        "zkpnet proves only Groth16",
-        "protocol is not groth16",
-    ];
-    signs.iter().any(|sign| message.contains(sign))
-}
-
 /// The `code` of an error in JavaScript.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Code(pub &'static str);
 
@@ -99,8 +85,9 @@ impl Code {
     pub const UNSUPPORTED: Self = Self("ZKPNET_UNSUPPORTED");
     pub const FAILED: Self = Self("ZKPNET_FAILED");
 
-    fn of_file(reason: &str) -> Self {
-        if is_only_for_snarkjs(reason) { Self::UNSUPPORTED } else { Self::INVALID_FILE }
+    /// The code of a refused file.
+    pub const fn of_file(is_unsupported: bool) -> Self {
+        if is_unsupported { Self::UNSUPPORTED } else { Self::INVALID_FILE }
     }
 }
 
@@ -143,7 +130,7 @@ impl Error {
             Self::WitnessLength { .. } => Code::INVALID_WITNESS,
             Self::Prove(error) if error.assertion().is_some() => Code::ASSERT_FAILED,
             Self::Prove(ProveError::Witness(error)) => match error {
-                WitnessError::File(error) => Code::of_file(&error.to_string()),
+                WitnessError::File(error) => Code::of_file(error.is_unsupported()),
                 WitnessError::OtherCircuit | WitnessError::Unsatisfied(_) => Code::INVALID_WITNESS,
                 _ if error.is_of_inputs() => Code::INVALID_INPUT,
                 _ => Code::FAILED,
@@ -157,6 +144,9 @@ impl Error {
         if let Self::Prove(error) = self
             && let Some(places) = error.assertion()
         {
+            if places.is_empty() {
+                return "Assert Failed. The inputs do not satisfy the circuit.".into();
+            }
             let places = places
                 .iter()
                 .map(|it| format!("Error in template {} line: {}\n", it.template, it.line));
@@ -171,7 +161,7 @@ impl From<LoadError> for Error {
         match error {
             _ if error.is_forgeable() => Self::TestKey(error.reason),
             _ if error.is_of_system() => Self::other(error),
-            _ => Self::Coded(Code::of_file(&error.reason), error.to_string()),
+            _ => Self::Coded(Code::of_file(error.is_unsupported()), error.to_string()),
         }
     }
 }

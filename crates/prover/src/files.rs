@@ -83,6 +83,7 @@ enum Fault {
     File,
     Forgeable,
     System,
+    Unsupported,
 }
 
 #[doc(hidden)]
@@ -95,9 +96,19 @@ impl LoadError {
         Self { fault: Fault::System, ..Self::new(file, reason) }
     }
 
+    fn unsupported(file: &'static str, reason: impl ToString) -> Self {
+        Self { fault: Fault::Unsupported, ..Self::new(file, reason) }
+    }
+
+    /// Whether the file may be intact, but is of a kind that zkpnet cannot use.
+    pub fn is_unsupported(&self) -> bool {
+        self.fault == Fault::Unsupported
+    }
+
     pub fn from_format(file: &'static str, error: &FormatError) -> Self {
         match error {
             FormatError::Io(_) => Self::from_system(file, error),
+            _ if error.is_unsupported() => Self::unsupported(file, error),
             _ if error.is_cut_short() => {
                 Self::new(file, format!("is cut short ({error}): download or copy it again"))
             }
@@ -119,6 +130,7 @@ impl LoadError {
         match error {
             GeneratorError::OtherSymbols(_) => Self::new("sym", error),
             _ if error.is_of_system() => Self::from_system("wasm", error),
+            _ if error.is_unsupported() => Self::unsupported("wasm", error),
             _ => Self::new("wasm", error),
         }
     }

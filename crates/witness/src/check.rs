@@ -5,11 +5,8 @@ use std::collections::BTreeSet;
 use wasmparser::{Operator, Parser, Payload, VisitOperator};
 use zkpnet_circom::foreign_kind;
 
-use crate::GeneratorError;
 use crate::abi::Import;
-
-const FROM_CIRCOM_0_5: &str = "it comes from circom 0.5, whose generators cannot be run; leave out \
-    the .wasm and the .sym: a finished witness (.wtns) works with the circuit's key";
+use crate::{FROM_CIRCOM_0_5, GeneratorError};
 
 /// The compiler's time and memory grow with the number of variables times the number of branches in
 /// a function. For the modules that circom makes, this is a small multiple of their size.

@@ -153,8 +153,20 @@ pub enum GeneratorError {
 
 /// How the reason of [`GeneratorError::Failed`] begins if the values caused it.
 const ON_INPUTS: &str = "with these inputs, ";
+/// The reasons of [`GeneratorError::NotCircom`] for a generator that may be intact.
+const FROM_CIRCOM_0_5: &str = "it comes from circom 0.5, whose generators cannot be run; leave out \
+    the .wasm and the .sym: a finished witness (.wtns) works with the circuit's key";
+const OTHER_FIELD: &str = "its field is neither that of bn254 nor that of bls12-381";
 
 impl GeneratorError {
+    /// Whether another program may be able to run the generator. Released code expects the variant
+    /// [`Self::NotCircom`] for these, so constants stand in for variants of their own.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_unsupported(&self) -> bool {
+        matches!(self, Self::NotCircom(reason) if reason == FROM_CIRCOM_0_5 || reason == OTHER_FIELD)
+    }
+
     /// Whether the machine failed, and neither the module nor the inputs.
     #[must_use]
     pub const fn is_of_system(&self) -> bool {

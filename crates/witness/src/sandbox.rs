@@ -94,10 +94,7 @@ impl<'a> Sandbox<'a> {
             let reason = format!("it has version {version} of the interface");
             return Err(GeneratorError::NotCircom(reason));
         }
-        let other_field = || {
-            let reason = "its field is neither that of bn254 nor that of bls12-381";
-            GeneratorError::NotCircom(reason.into())
-        };
+        let other_field = || GeneratorError::NotCircom(crate::OTHER_FIELD.into());
         if self.ask(Export::FieldWords)? != WORDS {
             return Err(other_field());
         }

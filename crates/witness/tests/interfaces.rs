@@ -146,6 +146,10 @@ fn wrong_inputs_never_give_a_witness_or_public_inputs() {
             (r#"{"a": [2], "b": [1, 2], "secret": [4, 5]}"#, "`a` has 1 value, 2 are expected"),
             (r#"{"a": [2, 3], "b": 1, "a": [4, 5]}"#, "the input `a` is given twice"),
             (r#"{"a": [2, 3], "b": 1, "c": [4, 5]}"#, "the circuit has no input `c`"),
+            (
+                r#"{"a": [{"_hex": "0x2"}, {"_hex": "0x3"}], "b": 1, "secret": [4, 5]}"#,
+                "`a` is not an integer: write 12, \"12\" or \"0xc\"",
+            ),
             (r#"{"a": [2, 3], "b": 1, "secret": []}"#, "`secret` has 0 values, 2 are expected"),
         ] {
             let error = witness(&generator, json).unwrap_err();

@@ -63,12 +63,12 @@ impl CircuitHash {
 
     /// A copy that continues as snarkjs did up to 0.6.11. No finite point begins with this byte, so
     /// no key has the hash of another key in either form.
-    pub(crate) fn old_form(&self) -> Self {
+    fn old_form(&self) -> Self {
         Self { state: self.state.clone(), infinity: 0x40 }
     }
 
     /// Hashes what comes after list L.
-    pub(crate) fn finish<E: Engine>(
+    fn finish<E: Engine>(
         mut self,
         file: &mut KeyFile<'_>,
         watch: Watch<'_>,
@@ -100,6 +100,43 @@ impl CircuitHash {
             self.add(points);
             watch.check()
         })
+    }
+}
+
+/// The hash in the forms of all versions of snarkjs. They agree up to the first point at infinity,
+/// and a sound key has none before list L.
+pub(crate) struct BothForms {
+    new: CircuitHash,
+    old: Option<CircuitHash>,
+}
+
+impl BothForms {
+    pub(crate) const fn new(begun: CircuitHash) -> Self {
+        Self { new: begun, old: None }
+    }
+
+    /// Hashes points of list L before its division by delta.
+    pub(crate) fn add<A: Point>(&mut self, points: &[A]) {
+        if self.old.is_some() || points.iter().any(AffineRepr::is_zero) {
+            self.old.get_or_insert_with(|| self.new.old_form()).add(points);
+        }
+        self.new.add(points);
+    }
+
+    /// Hashes the remaining lists of the key, and fails unless one form gives `expected`.
+    pub(crate) fn compare<E: Engine>(
+        self,
+        file: &mut KeyFile<'_>,
+        expected: [u8; 64],
+        watch: Watch<'_>,
+    ) -> Result<(), SetupError> {
+        let old = self.old.unwrap_or_else(|| self.new.old_form());
+        for hash in [self.new, old] {
+            if hash.finish::<E>(file, watch)? == expected {
+                return Ok(());
+            }
+        }
+        Err(SetupError::CircuitHash)
     }
 }
 

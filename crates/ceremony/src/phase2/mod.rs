@@ -3,6 +3,7 @@
 mod circuit_hash;
 mod columns;
 pub(crate) mod contribute;
+pub(crate) mod first_key;
 pub(crate) mod new_key;
 pub(crate) mod reused_secrets;
 pub(crate) mod transcript;

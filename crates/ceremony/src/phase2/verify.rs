@@ -4,6 +4,7 @@
 //! were divided by delta are compared by sums with random factors.
 
 use ark_ec::AffineRepr;
+use ark_ec::pairing::PairingOutput;
 use ark_ff::{AdditiveGroup, UniformRand};
 use rand_core::OsRng;
 use zkpnet_algebra::field::Integer;
@@ -16,8 +17,9 @@ use zkpnet_groth16_core::progress::Watch;
 use zkpnet_groth16_core::r1cs::terms::Source;
 use zkpnet_groth16_core::zkey::check::KeyFile;
 
-use super::circuit_hash::CircuitHash;
+use super::circuit_hash::{BothForms, CircuitHash};
 use super::columns::{COMBINED, Columns, Factors, OF_A, OF_B1};
+use super::transcript::Claimed;
 use crate::SetupError;
 use crate::ptau::{Powers, PowersFile, Spare, on_odd_roots};
 
@@ -27,22 +29,21 @@ pub(crate) const fn points_to_check(key: &ZkeyHeader) -> usize {
 }
 
 /// Checks the powers, and the lists of a key whose points are valid. B2 has been compared with B1
-/// before. `circuit_hash` must be that of the key before the first contribution. Returns the spare
+/// before. The record must have the hash of the key before the first contribution. Returns the spare
 /// point.
 pub(crate) fn check<E: Engine>(
     source: &mut Source<'_>,
     file: &mut KeyFile<'_>,
     ptau: &mut PowersFile<'_>,
-    vk: &VerifyingKey<E>,
-    powers: &Powers<E>,
-    circuit_hash: [u8; 64],
+    claimed: &Claimed<E>,
     watch: Watch<'_>,
 ) -> Result<Spare, SetupError> {
+    let Claimed { vk, powers, setup } = claimed;
     let differs = |list| Err(SetupError::OtherConstraints { list });
     let [wires, domain] = [file.header().wires as usize, file.header().domain as usize];
-    let x = E::ScalarField::rand(&mut OsRng);
-    let quotients = powers.check(ptau, x, watch)?;
-    let mut hash = CircuitHash::begin([wires, domain], &vk.ic, ptau, powers, watch)?;
+    let quotient = Quotient::of(powers, ptau, watch)?;
+    let mut hash =
+        BothForms::new(CircuitHash::begin([wires, domain], &vk.ic, ptau, powers, watch)?);
     let mut columns = Columns { source, ptau, domain, required: Required::Anywhere, watch };
     for (part, factors, list) in [(Part::A, OF_A, "A"), (Part::B1, OF_B1, "B1")] {
         if !is_same::<E>(&mut columns, factors, file, part)? {
@@ -51,17 +52,12 @@ pub(crate) fn check<E: Engine>(
     }
     let factors = ShortFactors::random();
     let (mut l, mut of_l) = (E::G1::ZERO, factors.iter());
-    // The forms of the hash agree up to the first point at infinity. A sound key has none before L.
-    let mut old_hash = None;
     for wires in columns.windows(COMBINED) {
         let mut window = columns.window::<E::Group1>(COMBINED, wires.clone())?;
         if wires.start == 0 && window.take_first(vk.ic.len()) != vk.ic {
             return differs("IC");
         }
         for points in window.chunks() {
-            if old_hash.is_some() || points.iter().any(AffineRepr::is_zero) {
-                old_hash.get_or_insert_with(|| hash.old_form()).add(&points);
-            }
             hash.add(&points);
             l += msm::<E::Group1>(&points, &mut of_l);
         }
@@ -71,18 +67,39 @@ pub(crate) fn check<E: Engine>(
     if !same_ratio::<E>([in_key.into(), l.into()], [E::G2Affine::generator(), vk.delta2]) {
         return differs("L");
     }
-    let in_key = list_sum::<E>(file, Part::H, on_odd_roots(x, domain).map(integer), watch)?;
-    let in_key = pairing::<E>(in_key, vk.delta2);
-    let Some((_, spare)) = quotients.into_iter().find(|(sum, _)| *sum == in_key) else {
-        return differs("H");
-    };
-    let old_hash = old_hash.unwrap_or_else(|| hash.old_form());
-    for hash in [hash, old_hash] {
-        if hash.finish::<E>(file, watch)? == circuit_hash {
-            return Ok(spare);
-        }
+    let Some(spare) = quotient.spare(file, vk, watch)? else { return differs("H") };
+    hash.compare::<E>(file, setup.circuit_hash, watch)?;
+    Ok(spare)
+}
+
+/// What list H may sum to at a random point.
+pub(crate) struct Quotient<E: Engine> {
+    x: E::ScalarField,
+    sums: [(PairingOutput<E>, Spare); 3],
+}
+
+impl<E: Engine> Quotient<E> {
+    /// Also checks the powers.
+    pub(crate) fn of(
+        powers: &Powers<E>,
+        ptau: &mut PowersFile<'_>,
+        watch: Watch<'_>,
+    ) -> Result<Self, SetupError> {
+        let x = E::ScalarField::rand(&mut OsRng);
+        Ok(Self { x, sums: powers.check(ptau, x, watch)? })
     }
-    Err(SetupError::CircuitHash)
+
+    /// The key's spare point. `None` if list H does not follow from the powers and delta.
+    pub(crate) fn spare(
+        self,
+        file: &mut KeyFile<'_>,
+        vk: &VerifyingKey<E>,
+        watch: Watch<'_>,
+    ) -> Result<Option<Spare>, SetupError> {
+        let factors = on_odd_roots(self.x, file.header().domain as usize).map(integer);
+        let in_key = pairing::<E>(list_sum::<E>(file, Part::H, factors, watch)?, vk.delta2);
+        Ok(self.sums.into_iter().find(|(sum, _)| *sum == in_key).map(|(_, spare)| spare))
+    }
 }
 
 /// Whether a list has exactly the points that a setup computes.
@@ -107,7 +124,7 @@ fn is_same<E: Engine>(
 }
 
 /// The sum of the points of a list times the factors.
-fn list_sum<E: Engine>(
+pub(crate) fn list_sum<E: Engine>(
     file: &mut KeyFile<'_>,
     part: Part,
     mut factors: impl Iterator<Item = Integer>,

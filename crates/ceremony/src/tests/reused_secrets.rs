@@ -15,11 +15,10 @@ use zkpnet_groth16_core::progress::Watch;
 use zkpnet_groth16_core::{KeygenProgress, Stop};
 use zkpnet_test_keys::{open, section};
 
-use super::setups::{r1cs, verify};
+use super::setups::{r1cs, scale, verify};
 use super::steps::{
     RANDOM, beacon, by, key_with_contribution, new_key, new_powers, prepared, with_contribution,
 };
-use super::weak_keys::scale;
 use crate::SetupError;
 use crate::phase2::transcript::challenge_of;
 

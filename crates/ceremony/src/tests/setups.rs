@@ -4,11 +4,14 @@ use std::fs;
 use std::io::Cursor;
 use std::path::PathBuf;
 
+use ark_ec::CurveGroup;
 use serde_json::Value;
-use zkpnet_circom::{Curve, Powers, Ptau, R1cs, Zkey};
-use zkpnet_test_keys::{own_key, section};
+use zkpnet_circom::{Curve, Powers, Ptau, R1cs, R1csFile, Zkey};
+use zkpnet_groth16_core::points::{Point, from_zkey, write_zkey};
+use zkpnet_groth16_core::{KeygenProgress, Stop, TestKeys};
+use zkpnet_test_keys::{open, own_key, section};
 
-use crate::{Setup, SetupError, verify_setup};
+use crate::{KeyCheck, Setup, SetupError, Step, verify_setup};
 
 const CONTRIBUTIONS: u32 = 10;
 
@@ -25,9 +28,80 @@ pub(crate) fn r1cs(curve: Curve) -> R1cs {
     R1cs::read(Cursor::new(file(curve, "circuit.r1cs"))).unwrap()
 }
 
+/// Checks a setup against its constraints. The check against an honest first key must agree, so
+/// every forged key of these tests meets both.
 pub(crate) fn verify(r1cs: &R1cs, powers: &[u8], key: &[u8]) -> Result<Setup, SetupError> {
-    let powers = Ptau::open(Cursor::new(powers)).map_err(SetupError::PowersFile)?;
-    verify_setup(r1cs, powers, Zkey::open(Cursor::new(key)).map_err(SetupError::key_file)?)
+    let opened = Ptau::open(Cursor::new(powers)).map_err(SetupError::PowersFile)?;
+    let verdict =
+        verify_setup(r1cs, opened, Zkey::open(Cursor::new(key)).map_err(SetupError::key_file)?);
+    // Some damaged powers give no first key.
+    let Some(first) = first_key(r1cs, powers) else { return verdict };
+    let other = from_first(&first, powers, key, TestKeys::Refuse);
+    let kind = |error: &SetupError| (error.is_forgeable(), error.is_unproven());
+    let is_same = verdict.as_ref().map_err(kind) == other.as_ref().map_err(kind);
+    assert!(is_same, "{verdict:?} with constraints, and {other:?} with the first key");
+    verdict
+}
+
+fn first_key(r1cs: &R1cs, powers: &[u8]) -> Option<Vec<u8>> {
+    let [mut written, mut key] = [(); 2].map(|()| Cursor::new(Vec::new()));
+    r1cs.write(&mut written).unwrap();
+    let mut r1cs = R1csFile::open(written).ok()?;
+    let mut powers = Ptau::open(Cursor::new(powers)).ok()?;
+    Step::new(&KeygenProgress::default(), &Stop::new())
+        .new_key(r1cs.as_any_file(), powers.as_any_file(), TestKeys::Allow, &mut key)
+        .ok()?;
+    Some(key.into_inner())
+}
+
+fn from_first(
+    first: &[u8],
+    powers: &[u8],
+    key: &[u8],
+    test_keys: TestKeys,
+) -> Result<Setup, SetupError> {
+    let progress = KeygenProgress::default();
+    let mut powers = Ptau::open(Cursor::new(powers)).unwrap();
+    let setup =
+        KeyCheck::new(None::<&mut R1csFile<fs::File>>, &mut open(key), &progress, &Stop::new())?
+            .setup_from_first(&mut open(first), &mut powers, test_keys)?;
+    assert_eq!(progress.status().done, progress.status().total);
+    Ok(setup)
+}
+
+#[test]
+fn a_later_key_stands_for_the_first_only_in_tests() {
+    let [powers, key] = ["powers.ptau", "circuit.zkey"].map(|name| file(Curve::Bn254, name));
+    let refusal = from_first(&key, &powers, &key, TestKeys::Refuse).unwrap_err();
+    assert!(matches!(refusal, SetupError::NotFirstKey) && refusal.is_forgeable(), "{refusal}");
+    assert_eq!(from_first(&key, &powers, &key, TestKeys::Allow).unwrap().contributions.len(), 3);
+}
+
+#[test]
+fn a_first_key_is_trusted_only_for_what_nothing_else_shows() {
+    let [powers, key] = ["powers.ptau", "circuit.zkey"].map(|name| file(Curve::Bn254, name));
+    let first = first_key(&r1cs(Curve::Bn254), &powers).unwrap();
+    for (number, expected) in [(3, "circuit hash"), (5, "list A does not"), (8, "circuit hash")] {
+        let [first, key] = [&first, &key].map(|honest| {
+            let mut changed = honest.clone();
+            let points = changed[section(honest, number)].chunks_mut(64);
+            for point in points.filter(|point| point.iter().any(|byte| *byte != 0)) {
+                scale::<ark_bn254::G1Affine>(point, 2.into());
+            }
+            changed
+        });
+        let refusal = from_first(&first, &powers, &key, TestKeys::Refuse).unwrap_err();
+        assert!(refusal.to_string().contains(expected), "section {number}: {refusal}");
+    }
+}
+
+/// Multiplies all points in these bytes.
+pub(crate) fn scale<A: Point>(bytes: &mut [u8], factor: A::ScalarField) {
+    for bytes in bytes.chunks_mut(A::BYTES) {
+        let mut scaled = Vec::new();
+        write_zkey(&(from_zkey::<A>(bytes, true).unwrap() * factor).into_affine(), &mut scaled);
+        bytes.copy_from_slice(&scaled);
+    }
 }
 
 /// Why a changed key is refused.

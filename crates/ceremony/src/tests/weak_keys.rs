@@ -8,18 +8,19 @@ use ark_bls12_381::Bls12_381;
 use ark_bn254::Bn254;
 use ark_ec::{AffineRepr, CurveGroup};
 use ark_ff::{Field, UniformRand};
-use zkpnet_circom::{Curve, Part, Ptau, R1cs};
+use zkpnet_circom::{Curve, Part, R1cs};
 use zkpnet_groth16_core::curves::{Engine, VerifyingKey};
 use zkpnet_groth16_core::domain::psi;
 use zkpnet_groth16_core::hash_rng::HashRng;
-use zkpnet_groth16_core::points::{Point, from_zkey, write_zkey};
+use zkpnet_groth16_core::points::{Point, write_zkey};
 use zkpnet_groth16_core::zkey::verifying_key::{check_key, read_verifying_key};
 use zkpnet_groth16_core::zkey::weak_keys::check_record;
 use zkpnet_groth16_core::*;
 use zkpnet_test_keys::{open, own_key, rng, section, small_circuit};
 
+use super::setups::{self, scale};
 use crate::weak_powers::check_powers;
-use crate::{Setup, SetupError, verify_setup};
+use crate::{Setup, SetupError};
 
 const CONTRIBUTIONS: u32 = 10;
 
@@ -37,7 +38,7 @@ pub(crate) fn r1cs(curve: Curve) -> R1cs {
 }
 
 fn verify(curve: Curve, powers: &[u8], key: &[u8]) -> Result<Setup, SetupError> {
-    verify_setup(&r1cs(curve), Ptau::open(Cursor::new(powers)).unwrap(), open(key))
+    setups::verify(&r1cs(curve), powers, key)
 }
 
 /// Every way to load the key refuses it as forgeable, and admits it as a test key.
@@ -269,15 +270,6 @@ fn powers_of_tau_with_only_beacons_are_refused() {
         let (own, other) = (section(&powers, 7), section(&sound, 7));
         powers.splice(own.start - 12..own.end, sound[other.start - 12..other.end].iter().copied());
         assert!(matches!(verify(curve, &powers, &key), Err(SetupError::ForeignRecord)));
-    }
-}
-
-/// Multiplies all points in these bytes.
-pub(crate) fn scale<A: Point>(bytes: &mut [u8], factor: A::ScalarField) {
-    for bytes in bytes.chunks_mut(A::BYTES) {
-        let mut scaled = Vec::new();
-        write_zkey(&(from_zkey::<A>(bytes, true).unwrap() * factor).into_affine(), &mut scaled);
-        bytes.copy_from_slice(&scaled);
     }
 }
 

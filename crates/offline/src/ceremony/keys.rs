@@ -1,23 +1,85 @@
 //! The second phase of a ceremony, from the constraints to a verified key.
 
 use super::contributor::say_beacon;
-use super::{BeaconArgs, Circuit, ContributeKeyArgs, Files, InfoArgs, SetupArgs, VerifyKeyArgs};
-use crate::console::{Console, say, say_hash};
+use super::{BeaconArgs, ContributeKeyArgs, Files, SetupArgs, VerifyKeyArgs, VerifyKeyCommand};
+use crate::console::Console;
 use crate::files::{
     check_place_for_key, open_constraints, open_key, open_powers, say_unchecked, write_step,
 };
-use crate::instructions;
-use crate::{Verdict, printable};
+use crate::place::{Input, Target};
+use crate::test_keys::admit;
+use crate::{instructions, printable};
 use anyhow::Context as _;
-use zkpnet_circom::{Curve, Ptau, Zkey};
-use zkpnet_groth16::circom::steps::{Contributor, StepError};
-use zkpnet_groth16::circom::{KeyCheck, SetupError, check_beacon_work, check_secret};
+use zkpnet_circom::{Curve, Ptau, R1csFile, R1csHeader, Zkey};
+use zkpnet_groth16::circom::steps::{Contributor, Secret, StepError};
+use zkpnet_groth16::circom::{KeyCheck, SetupError, TestKeys, check_beacon_work, check_secret};
 use zkpnet_prover::files::Reader;
 
-pub(crate) fn info(args: &InfoArgs) -> anyhow::Result<Verdict> {
-    let r1cs = open_constraints(&args.r1cs)?;
+/// What a key must follow from, besides the powers of tau.
+#[derive(Clone)]
+pub enum Basis {
+    Constraints(Input),
+    /// The key before the first contribution, which is trusted.
+    FirstKey(Input),
+}
+
+/// What a key is compared with.
+pub(crate) struct Origin {
+    pub(crate) basis: Basis,
+    pub(crate) ptau: Input,
+    pub(crate) test_keys: TestKeys,
+}
+
+impl SetupArgs {
+    pub(crate) fn run(&self, console: &Console) -> anyhow::Result<()> {
+        let [r1cs, ptau] = [&self.circuit.r1cs, &self.circuit.ptau].map(Input::from);
+        let test_keys = self.circuit.test_keys.choice();
+        setup(&r1cs, &ptau, Target::Path(&self.zkey), test_keys, console).map(drop)
+    }
+}
+
+impl ContributeKeyArgs {
+    pub(crate) fn run(&self, console: &Console) -> anyhow::Result<()> {
+        let Files { old, new } = &self.contribution.files;
+        let origin = self.r1cs.as_ref().zip(self.ptau.as_ref()).map(|(r1cs, ptau)| Origin {
+            basis: Basis::Constraints(r1cs.into()),
+            ptau: ptau.into(),
+            test_keys: self.test_keys.choice(),
+        });
+        let by = self.contribution.contributor()?;
+        contribute(&old.into(), Target::Path(new), by, origin.as_ref(), console).map(drop)
+    }
+}
+
+impl BeaconArgs {
+    pub(crate) fn add_to_key(&self, console: &Console) -> anyhow::Result<()> {
+        let Files { old, new } = &self.files;
+        self.with(|by| contribute(&old.into(), Target::Path(new), by, None, console).map(drop))
+    }
+}
+
+impl VerifyKeyArgs {
+    pub(crate) fn run(&self, console: &Console) -> anyhow::Result<()> {
+        let (basis, ptau, test_keys, zkey) = match &self.command {
+            Some(VerifyKeyCommand::Init { first, ptau, zkey, test_keys }) => {
+                (Basis::FirstKey(first.into()), ptau, test_keys, zkey)
+            }
+            None => {
+                let super::Circuit { r1cs, ptau, test_keys } = &self.circuit;
+                (Basis::Constraints(r1cs.into()), ptau, test_keys, &self.zkey)
+            }
+        };
+        let origin = Origin { basis, ptau: ptau.into(), test_keys: test_keys.choice() };
+        verify(&zkey.into(), &origin, console)
+    }
+}
+
+/// Returns the header, and the number of labels.
+pub(crate) fn info(file: &Input, console: &Console) -> anyhow::Result<(R1csHeader, u64)> {
+    let r1cs = open_constraints(file)?;
     let header = r1cs.header();
-    say("INFO", if header.curve == Curve::Bn254 { "Curve: bn-128" } else { "Curve: bls12-381" });
+    let curve = if header.curve == Curve::Bn254 { "bn-128" } else { "bls12-381" };
+    console.say("INFO", &format!("Curve: {curve}"));
     for (name, count) in [
         ("Wires", header.wires.into()),
         ("Constraints", header.constraints.into()),
@@ -26,127 +88,150 @@ pub(crate) fn info(args: &InfoArgs) -> anyhow::Result<Verdict> {
         ("Labels", r1cs.labels()),
         ("Outputs", header.public_outputs.into()),
     ] {
-        say("INFO", &format!("# of {name}: {count}"));
+        console.say("INFO", &format!("# of {name}: {count}"));
     }
-    say("INFO", &format!("Power of the .ptau file: {} or more", header.domain().ilog2()));
-    Ok(Verdict::Done)
+    console.say("INFO", &format!("Power of the .ptau file: {} or more", header.domain().ilog2()));
+    Ok((*header, r1cs.labels()))
 }
 
-pub(crate) fn setup(args: &SetupArgs, console: &Console) -> anyhow::Result<Verdict> {
-    let SetupArgs { circuit: Circuit { r1cs, ptau, test_keys }, zkey } = args;
-    instructions::choose()?;
-    let (mut r1cs, mut powers) = (open_constraints(r1cs)?, open_powers(ptau)?);
-    check_place_for_key(zkey)?;
+/// Returns the circuit hash.
+pub(crate) fn setup(
+    r1cs: &Input,
+    ptau: &Input,
+    mut new: Target<'_>,
+    test_keys: TestKeys,
+    console: &Console,
+) -> anyhow::Result<[u8; 64]> {
+    instructions::choose(console)?;
+    let mut r1cs = open_constraints(r1cs)?;
+    let mut powers = open_powers(ptau)?;
+    check_place_for_key(&new)?;
     let write = |choice| {
-        write_step("making the key", zkey, console, |step, file| {
+        write_step("making the key", &mut new, console, |step, file| {
             step.new_key(r1cs.as_any_file(), powers.as_any_file(), choice, file)
         })
     };
     let is_forgeable =
         |error: &anyhow::Error| error.downcast_ref().is_some_and(StepError::is_forgeable);
-    say_hash("Circuit hash", &test_keys.admit("this key", write, is_forgeable)?);
+    let hash = admit("this key", write, is_forgeable, test_keys, console)?;
+    console.say_hash("Circuit hash", &hash);
     let next = crate::line("zkey contribute OLD NEW --r1cs FILE --ptau FILE");
-    say("INFO", &format!("Anyone can forge proofs for this key until you run `{next}`."));
-    Ok(Verdict::Done)
+    console.say("INFO", &format!("Anyone can forge proofs for this key until you run `{next}`."));
+    Ok(hash)
 }
 
-pub(crate) fn contribute(args: &ContributeKeyArgs, console: &Console) -> anyhow::Result<Verdict> {
-    args.contribution
-        .with(|files, by| add(files, by, console, |key| check_input(args, key, console)))
+/// Returns the contribution's hash. Some planted points leave no trace in the final key, so only
+/// the participant can find them, with `origin`.
+pub(crate) fn contribute(
+    old: &Input,
+    mut new: Target<'_>,
+    by: Contributor<'_>,
+    origin: Option<&Origin>,
+    console: &Console,
+) -> anyhow::Result<[u8; 64]> {
+    instructions::choose(console)?;
+    let mut key = open_key(old)?;
+    check_place_for_key(&new)?;
+    match (origin, by.secret) {
+        (Some(Origin { basis: Basis::Constraints(r1cs), ptau, test_keys }), _) => {
+            check_input(old, &mut key, [r1cs, ptau], *test_keys, console)?;
+        }
+        // Anyone can apply a beacon's secret to any point.
+        (_, Secret::Beacon(_)) => {}
+        (_, Secret::Random(_)) => warn_of_unverified(old, console),
+    }
+    let was_prepared = key.is_prepared();
+    let made = write_step("contributing", &mut new, console, move |step, file| {
+        step.contribute_to_key(key.as_any_file(), file, by)
+    })?;
+    console.say_hash("Circuit Hash", &made.circuit_hash);
+    console.say_hash("Contribution Hash", &made.hash);
+    if was_prepared {
+        let next = crate::line("zkey prepare");
+        console.say("WARN", &format!("The new key is not prepared: run `{next}` again."));
+    }
+    if let Some(path) = new.path()
+        && let Err(error) = check_secret(&mut open_key(&path.into())?)
+    {
+        console.say("WARN", &format!("{new} will be refused: {error}"));
+    }
+    Ok(made.hash)
 }
 
-/// Some planted points leave no trace in the final key, so only the participant can find them.
+fn warn_of_unverified(old: &Input, console: &Console) {
+    let risk = "If its sender has planted a point in it, your contribution lets them forge \
+                proofs, and the final key need not show that.";
+    let remedy = match console.is_of_function() {
+        true => "Check a key from someone else with `zKey.verifyFromR1cs` first.",
+        false => "Give --r1cs and --ptau.",
+    };
+    console.say("WARN", &format!("{old} is not verified. {risk} {remedy}"));
+}
+
 fn check_input(
-    args: &ContributeKeyArgs,
+    old: &Input,
     key: &mut Zkey<Reader>,
+    [r1cs, ptau]: [&Input; 2],
+    test_keys: TestKeys,
     console: &Console,
 ) -> anyhow::Result<()> {
-    let old = args.contribution.files.old.display();
-    let Some((r1cs, ptau)) = args.r1cs.as_ref().zip(args.ptau.as_ref()) else {
-        let risk = "If its sender has planted a point in it, your contribution lets them forge \
-                    proofs, and the final key need not show that. Give --r1cs and --ptau.";
-        say("WARN", &format!("{old} is not verified. {risk}"));
-        return Ok(());
-    };
-    let (mut r1cs, mut powers) = (open_constraints(r1cs)?, open_powers(ptau)?);
+    let mut r1cs = open_constraints(r1cs)?;
+    let mut powers = open_powers(ptau)?;
     let check = |choice| {
         console.long_step("verifying the key", |progress, stop| {
             KeyCheck::new(Some(&mut r1cs), key, progress, stop)?
                 .before_contribution(&mut powers, choice)
         })
     };
-    let setup = args.test_keys.admit("this key", check, SetupError::is_forgeable);
+    let setup = admit("this key", check, SetupError::is_forgeable, test_keys, console);
     setup.with_context(|| format!("{old} was not verified, and gets no contribution"))?;
-    warn_of_slow_beacons(&mut powers);
-    say("INFO", &format!("{old} follows from the constraints and the .ptau file."));
+    warn_of_slow_beacons(&mut powers, console);
+    console.say("INFO", &format!("{old} follows from the constraints and the .ptau file."));
     Ok(())
 }
 
-pub(crate) fn beacon(args: &BeaconArgs, console: &Console) -> anyhow::Result<Verdict> {
-    // Anyone can apply a beacon's secret to any point.
-    args.with(|files, by| add(files, by, console, |_| Ok(())))
-}
-
-fn add(
-    Files { old, new }: &Files,
-    by: Contributor<'_>,
-    console: &Console,
-    check: impl FnOnce(&mut Zkey<Reader>) -> anyhow::Result<()>,
-) -> anyhow::Result<Verdict> {
-    instructions::choose()?;
-    let mut key = open_key(old)?;
-    check_place_for_key(new)?;
-    check(&mut key)?;
-    let was_prepared = key.is_prepared();
-    let made = write_step("contributing", new, console, move |step, file| {
-        step.contribute_to_key(key.as_any_file(), file, by)
-    })?;
-    say_hash("Circuit Hash", &made.circuit_hash);
-    say_hash("Contribution Hash", &made.hash);
-    if was_prepared {
-        let next = crate::line("zkey prepare");
-        say("WARN", &format!("The new key is not prepared: run `{next}` again."));
+pub(crate) fn verify(zkey: &Input, origin: &Origin, console: &Console) -> anyhow::Result<()> {
+    let Origin { basis, ptau, test_keys } = origin;
+    instructions::choose(console)?;
+    let (mut r1cs, mut first): (Option<R1csFile<Reader>>, _) = match basis {
+        Basis::Constraints(r1cs) => (Some(open_constraints(r1cs)?), None),
+        Basis::FirstKey(first) => (None, Some(open_key(first)?)),
+    };
+    let mut powers = open_powers(ptau)?;
+    let mut key = open_key(zkey)?;
+    if let Basis::FirstKey(first) = basis {
+        let risk = "whoever made it can forge proofs unless it follows from your constraints";
+        let next = crate::line("zkey verify");
+        console.say("WARN", &format!("This check trusts {first}: {risk}. `{next}` checks that."));
     }
-    if !crate::host::is_output(new)
-        && let Err(error) = check_secret(&mut open_key(new)?)
-    {
-        say("WARN", &format!("{} will be refused: {error}", new.display()));
-    }
-    Ok(Verdict::Done)
-}
-
-pub(crate) fn verify(args: &VerifyKeyArgs, console: &Console) -> anyhow::Result<Verdict> {
-    let VerifyKeyArgs { circuit: Circuit { r1cs, ptau, test_keys }, zkey } = args;
-    instructions::choose()?;
-    let (mut r1cs, mut powers, mut key) =
-        (open_constraints(r1cs)?, open_powers(ptau)?, open_key(zkey)?);
     let check = |choice| {
         console.long_step("verifying the key", |progress, stop| {
-            KeyCheck::new(Some(&mut r1cs), &mut key, progress, stop)?
-                .setup_with(&mut powers, choice)
+            let mut check = KeyCheck::new(r1cs.as_mut(), &mut key, progress, stop)?;
+            match &mut first {
+                Some(first) => check.setup_from_first(first, &mut powers, choice),
+                None => check.setup_with(&mut powers, choice),
+            }
         })
     };
-    let setup = test_keys.admit("this key", check, SetupError::is_forgeable);
-    let setup = setup.with_context(|| format!("{} was not verified", zkey.display()))?;
-    say_hash("Circuit Hash", &setup.circuit_hash);
+    let setup = admit("this key", check, SetupError::is_forgeable, *test_keys, console);
+    let setup = setup.with_context(|| format!("{zkey} was not verified"))?;
+    console.say_hash("Circuit Hash", &setup.circuit_hash);
     for (place, contribution) in setup.contributions.iter().enumerate().rev() {
         let name = printable(contribution.name.as_deref().unwrap_or_default());
-        say_hash(&format!("contribution #{} {name}", place + 1), &contribution.hash);
-        say_beacon(contribution);
+        console.say_hash(&format!("contribution #{} {name}", place + 1), &contribution.hash);
+        say_beacon(contribution, console);
     }
-    say_unchecked(zkey, &key.unknown_sections());
-    warn_of_slow_beacons(&mut powers);
-    let (ptau, next) = (ptau.display(), crate::line("powersoftau verify"));
-    say(
-        "INFO",
-        &format!("The points of {ptau} that this check does not need are left to `{next}`."),
-    );
-    say("INFO", "ZKey Ok!");
-    Ok(Verdict::Done)
+    say_unchecked(zkey, &key.unknown_sections(), console);
+    warn_of_slow_beacons(&mut powers, console);
+    let next = crate::line("powersoftau verify");
+    let rest = format!("The points of {ptau} that this check does not need are left to `{next}`.");
+    console.say("INFO", &rest);
+    console.say("INFO", "ZKey Ok!");
+    Ok(())
 }
 
-fn warn_of_slow_beacons(powers: &mut Ptau<Reader>) {
+fn warn_of_slow_beacons(powers: &mut Ptau<Reader>, console: &Console) {
     if let Err(error @ SetupError::SlowBeacons) = check_beacon_work(powers) {
-        say("WARN", &format!("A service gives this key the origin `imported`: {error}."));
+        console.say("WARN", &format!("A service gives this key the origin `imported`: {error}."));
     }
 }

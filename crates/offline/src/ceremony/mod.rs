@@ -12,7 +12,7 @@ use zkpnet_circom::Curve;
 #[derive(Debug, clap::Subcommand)]
 pub(super) enum PowersCommand {
     /// Begin the first phase of a ceremony, which all circuits up to a size can share
-    #[command(after_help = format!("Example:\n  {}", crate::line("powersoftau new bls12-381 12 pot_0.ptau")))]
+    #[command(after_help = format!("Example:\n  {}", crate::line("powersoftau new bn128 12 pot_0.ptau")))]
     New(NewArgs),
     /// Check the points, add a secret contribution, and print its hash
     Contribute(ContributeArgs),
@@ -124,8 +124,29 @@ pub(super) struct SetupArgs {
     zkey: PathBuf,
 }
 
+#[derive(Debug, clap::Subcommand)]
+enum VerifyKeyCommand {
+    /// Check the ceremony against its first key, which this trusts, instead of the constraints
+    Init {
+        /// The key before the first contribution
+        #[arg(default_value = "circuit_0000.zkey")]
+        first: PathBuf,
+        /// The prepared powers of tau
+        #[arg(default_value = "powersoftau.ptau")]
+        ptau: PathBuf,
+        /// The proving key
+        #[arg(default_value = "circuit_final.zkey")]
+        zkey: PathBuf,
+        #[command(flatten)]
+        test_keys: TestKeyOption,
+    },
+}
+
 #[derive(Debug, clap::Args)]
+#[command(args_conflicts_with_subcommands = true, disable_help_subcommand = true)]
 pub(super) struct VerifyKeyArgs {
+    #[command(subcommand)]
+    command: Option<VerifyKeyCommand>,
     #[command(flatten)]
     circuit: Circuit,
     /// The proving key
@@ -137,11 +158,11 @@ pub(super) struct VerifyKeyArgs {
 pub(super) struct InfoArgs {
     /// The constraints
     #[arg(default_value = "circuit.r1cs")]
-    r1cs: PathBuf,
+    pub(super) r1cs: PathBuf,
 }
 
 /// snarkjs ignores case and punctuation in these names.
-fn curve(name: &str) -> Result<Curve, &'static str> {
+pub(super) fn curve(name: &str) -> Result<Curve, &'static str> {
     match name.to_lowercase().replace(|it: char| !it.is_alphanumeric(), "").as_str() {
         "bn128" | "bn254" | "altbn128" => Ok(Curve::Bn254),
         "bls12381" => Ok(Curve::Bls12_381),
@@ -149,7 +170,7 @@ fn curve(name: &str) -> Result<Curve, &'static str> {
     }
 }
 
-fn beacon_value(text: &str) -> Result<Box<[u8]>, &'static str> {
+pub(super) fn beacon_value(text: &str) -> Result<Box<[u8]>, &'static str> {
     let value = hex::decode(text.strip_prefix("0x").unwrap_or(text)).ok();
     let value = value.filter(|value| (1..=255).contains(&value.len()));
     value.map(Vec::into).ok_or("it must have an even number of hexadecimal digits, from 2 to 510")

@@ -2,95 +2,112 @@
 
 use super::contributor::say_beacon;
 use super::{Files, NewArgs, PowersCommand, PrepareCommand, VerifyPowersArgs};
-use crate::console::{Console, say, say_hash};
+use crate::console::Console;
 use crate::files::{check_place_for_powers, open_powers, say_unchecked, write_step};
-use crate::instructions;
-use crate::{Verdict, printable};
+use crate::place::{Input, Target};
+use crate::test_keys::admit;
+use crate::{instructions, printable};
 use anyhow::Context as _;
+use zkpnet_circom::Curve;
+use zkpnet_groth16::circom::TestKeys;
 use zkpnet_groth16::circom::steps::{Contributor, Step, StepError};
 
-pub(crate) fn run(command: &PowersCommand, console: &Console) -> anyhow::Result<Verdict> {
-    instructions::choose()?;
+pub(crate) fn run(command: &PowersCommand, console: &Console) -> anyhow::Result<()> {
+    instructions::choose(console)?;
+    let add = |Files { old, new }: &Files, by: Contributor<'_>| {
+        contribute(&old.into(), Target::Path(new), by, console).map(drop)
+    };
     match command {
-        PowersCommand::New(args) => new(args, console),
-        PowersCommand::Contribute(args) => args.with(|files, by| contribute(files, by, console)),
-        PowersCommand::Beacon(args) => args.with(|files, by| contribute(files, by, console)),
-        PowersCommand::Prepare(PrepareCommand::Phase2(files)) => prepare(files, console),
-        PowersCommand::Verify(args) => verify(args, console),
-        PowersCommand::Export(export) => return export.run(console),
-    }?;
-    Ok(Verdict::Done)
+        PowersCommand::New(NewArgs { curve, power, ptau }) => {
+            let usual = || format!("powersOfTau{power}_0000.ptau").into();
+            let path = ptau.clone().unwrap_or_else(usual);
+            new(*curve, *power, Target::Path(&path), console).map(drop)
+        }
+        PowersCommand::Contribute(args) => add(&args.files, args.contributor()?),
+        PowersCommand::Beacon(args) => args.with(|by| add(&args.files, by)),
+        PowersCommand::Prepare(PrepareCommand::Phase2(Files { old, new })) => {
+            prepare(&old.into(), Target::Path(new), console)
+        }
+        PowersCommand::Verify(VerifyPowersArgs { ptau, test_keys }) => {
+            verify(&ptau.into(), test_keys.choice(), console)
+        }
+        PowersCommand::Export(export) => export.run(console),
+    }
 }
 
-fn new(NewArgs { curve, power, ptau }: &NewArgs, console: &Console) -> anyhow::Result<()> {
-    let path = ptau.clone().unwrap_or_else(|| format!("powersOfTau{power}_0000.ptau").into());
-    check_place_for_powers(&path)?;
-    let challenge = write_step("writing the powers", &path, console, |step, file| {
-        step.new_powers(*curve, *power, file)
+/// Returns the first challenge.
+pub(crate) fn new(
+    curve: Curve,
+    power: u32,
+    mut to: Target<'_>,
+    console: &Console,
+) -> anyhow::Result<[u8; 64]> {
+    check_place_for_powers(&to)?;
+    let challenge = write_step("writing the powers", &mut to, console, |step, file| {
+        step.new_powers(curve, power, file)
     })?;
-    say_hash("First Contribution Hash", &challenge);
-    Ok(())
+    console.say_hash("First Contribution Hash", &challenge);
+    Ok(challenge)
 }
 
-fn contribute(
-    Files { old, new }: &Files,
+/// Returns the contribution's hash.
+pub(crate) fn contribute(
+    old: &Input,
+    mut new: Target<'_>,
     by: Contributor<'_>,
     console: &Console,
-) -> anyhow::Result<()> {
+) -> anyhow::Result<[u8; 64]> {
     let mut powers = open_powers(old)?;
-    check_place_for_powers(new)?;
+    check_place_for_powers(&new)?;
     let was_prepared = powers.is_prepared();
-    let response = write_step("contributing", new, console, move |step, file| {
+    let response = write_step("contributing", &mut new, console, move |step, file| {
         step.contribute_to_powers(powers.as_any_file(), file, by)
     })?;
     // snarkjs' words, which scripts look for.
-    say_hash("Contribution Response Hash imported", &response.contribution.hash);
-    say_hash("Next Challenge Hash", &response.next_challenge);
+    console.say_hash("Contribution Response Hash imported", &response.contribution.hash);
+    console.say_hash("Next Challenge Hash", &response.next_challenge);
     if was_prepared {
         let next = crate::line("powersoftau prepare phase2");
-        say("WARN", &format!("The new file is not prepared: run `{next}` again."));
+        console.say("WARN", &format!("The new file is not prepared: run `{next}` again."));
     }
-    Ok(())
+    Ok(response.contribution.hash)
 }
 
-fn prepare(Files { old, new }: &Files, console: &Console) -> anyhow::Result<()> {
+pub(crate) fn prepare(old: &Input, mut new: Target<'_>, console: &Console) -> anyhow::Result<()> {
     let mut powers = open_powers(old)?;
-    check_place_for_powers(new)?;
-    write_step("preparing the second phase", new, console, move |step, file| {
+    check_place_for_powers(&new)?;
+    write_step("preparing the second phase", &mut new, console, move |step, file| {
         step.prepare_powers(powers.as_any_file(), file)
     })
 }
 
-fn verify(
-    VerifyPowersArgs { ptau, test_keys }: &VerifyPowersArgs,
-    console: &Console,
-) -> anyhow::Result<()> {
+pub(crate) fn verify(ptau: &Input, test_keys: TestKeys, console: &Console) -> anyhow::Result<()> {
     let mut powers = open_powers(ptau)?;
     let check = |choice| {
         console.long_step("verifying the powers", |progress, stop| {
             Step::new(progress, stop).verify_powers(powers.as_any_file(), choice)
         })
     };
-    let responses = test_keys.admit("this .ptau file", check, StepError::is_forgeable);
-    let responses = responses.with_context(|| format!("{} was not verified", ptau.display()))?;
+    let responses = admit("this .ptau file", check, StepError::is_forgeable, test_keys, console);
+    let responses = responses.with_context(|| format!("{ptau} was not verified"))?;
     for (place, response) in responses.iter().enumerate().rev() {
         let name = printable(response.contribution.name.as_deref().unwrap_or_default());
-        say("INFO", &format!("Contribution #{}: {name}", place + 1));
-        say_hash("Next Challenge", &response.next_challenge);
-        say_hash("Response Hash", &response.contribution.hash);
-        say_beacon(&response.contribution);
+        console.say("INFO", &format!("Contribution #{}: {name}", place + 1));
+        console.say_hash("Next Challenge", &response.next_challenge);
+        console.say_hash("Response Hash", &response.contribution.hash);
+        say_beacon(&response.contribution, console);
     }
     if powers.power() < powers.ceremony_power() {
-        say(
+        console.say(
             "INFO",
             "The file was truncated, so the last contribution's hashes cannot be compared with it.",
         );
     }
     if !powers.is_prepared() {
         let next = crate::line("powersoftau prepare phase2");
-        say("WARN", &format!("A setup needs a prepared file: run `{next}`."));
+        console.say("WARN", &format!("A setup needs a prepared file: run `{next}`."));
     }
-    say_unchecked(ptau, &powers.unknown_sections());
-    say("INFO", "Powers of Tau Ok!");
+    say_unchecked(ptau, &powers.unknown_sections(), console);
+    console.say("INFO", "Powers of Tau Ok!");
     Ok(())
 }

@@ -6,6 +6,7 @@ use super::numbers::decimal;
 use crate::Verdict;
 use crate::console::try_to_say;
 use crate::files::{open, open_constraints};
+use crate::place::Input;
 use crate::typed_file::read_text;
 use anyhow::{Context as _, Result, ensure};
 use num_bigint::BigUint;
@@ -41,8 +42,8 @@ fn each_constraint(
     end_before(file.header().constraints, &mut sums)
 }
 
-pub(super) fn write(path: &Path, json: &mut Json<'_>) -> Result<()> {
-    let mut file = open_constraints(path)?;
+pub(super) fn write(input: &Input, json: &mut Json<'_>) -> Result<()> {
+    let mut file = open_constraints(input)?;
     let header = *file.header();
     json.member("n8").value(header.curve.scalar_modulus().len())?;
     json.member("prime").value(decimal(header.curve.scalar_modulus()))?;
@@ -56,7 +57,7 @@ pub(super) fn write(path: &Path, json: &mut Json<'_>) -> Result<()> {
     json.member("useCustomGates").value(false)?;
     json.member("constraints")
         .array(|json| each_constraint(&mut file, |it| json.list(it, write_sum)))?;
-    let mut sections = open("r1cs", path, |file| Sections::open(file, *b"r1cs", &[1]))?;
+    let mut sections = open("r1cs", input, |file| Sections::open(file, *b"r1cs", &[1]))?;
     let mut labels = sections.section(LABELS)?;
     json.member("map").list(0..header.wires, |json, _| json.value(labels.u64()?))?;
     json.member("customGates").array(|_| Ok(()))?;
@@ -70,7 +71,7 @@ fn write_sum(json: &mut Json<'_>, sum: Sum) -> Result<()> {
 }
 
 pub(crate) fn print(PrintArgs { r1cs, sym }: &PrintArgs) -> Result<Verdict> {
-    let mut file = open_constraints(r1cs)?;
+    let mut file = open_constraints(&r1cs.into())?;
     let sym = sym.clone().unwrap_or_else(|| r1cs.with_extension("sym"));
     let names = names_of_wires(&sym, file.header().wires)?;
     let term = |(wire, coefficient): (u32, BigUint)| {

@@ -3,14 +3,14 @@
 use super::json::Json;
 use super::numbers::{Montgomery, decimal};
 use crate::files::open_key;
+use crate::place::Input;
 use anyhow::Result;
 use serde_json::{Value, json};
-use std::path::Path;
 use zkpnet_circom::{Curve, Part, Zkey};
 use zkpnet_prover::files::Reader;
 
-pub(super) fn write(path: &Path, json: &mut Json<'_>) -> Result<()> {
-    let mut key = open_key(path)?;
+pub(super) fn write(input: &Input, json: &mut Json<'_>) -> Result<()> {
+    let mut key = open_key(input)?;
     let (header, curve) = (key.header(), key.header().curve);
     let points = Points { curve, field: Montgomery::new(curve.base_modulus(), 1) };
     json.member("protocol").value("groth16")?;

@@ -7,13 +7,13 @@ mod key;
 mod numbers;
 mod powers;
 
-use crate::Verdict;
 use crate::console::Console;
 use crate::output_file::{Readers, check_places, write_text};
+use crate::place::{Input, Target};
 use crate::wtns::read_values;
 use anyhow::Context as _;
 use json::Json;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 #[derive(Debug, clap::Subcommand)]
 pub(super) enum WitnessExport {
@@ -71,46 +71,60 @@ pub(super) struct PrintArgs {
 }
 
 impl WitnessExport {
-    pub(super) fn run(&self) -> anyhow::Result<Verdict> {
+    pub(super) fn run(&self, console: &Console) -> anyhow::Result<()> {
         let Self::Json { witness, json } = self;
-        export(witness, json, Readers::Owner, |json| {
-            json.list(read_values(witness)?.values(), |json, it| json.value(numbers::decimal(it)))
-        })
+        export(Kind::Witness, &witness.into(), Target::Path(json), console)
     }
 }
 
 impl ConstraintsExport {
-    pub(super) fn run(&self) -> anyhow::Result<Verdict> {
+    pub(super) fn run(&self, console: &Console) -> anyhow::Result<()> {
         let Self::Json { r1cs, json } = self;
         let json = json.clone().unwrap_or_else(|| r1cs.with_extension("json"));
-        export(r1cs, &json, Readers::Anyone, |json| json.object(|it| constraints::write(r1cs, it)))
+        export(Kind::Constraints, &r1cs.into(), Target::Path(&json), console)
     }
 }
 
 impl PowersExport {
-    pub(super) fn run(&self, console: &Console) -> anyhow::Result<Verdict> {
+    pub(super) fn run(&self, console: &Console) -> anyhow::Result<()> {
         let Self::Json { ptau, json } = self;
-        export(ptau, json, Readers::Anyone, |json| {
-            json.object(|it| powers::write(ptau, it, console))
-        })
+        export(Kind::Powers, &ptau.into(), Target::Path(json), console)
     }
 }
 
 impl KeyArgs {
-    pub(super) fn run(&self) -> anyhow::Result<Verdict> {
+    pub(super) fn run(&self, console: &Console) -> anyhow::Result<()> {
         let Self { zkey, json } = self;
-        export(zkey, json, Readers::Anyone, |json| json.object(|it| key::write(zkey, it)))
+        export(Kind::Key, &zkey.into(), Target::Path(json), console)
     }
 }
 
-fn export(
-    from: &Path,
-    to: &Path,
-    readers: Readers,
-    write: impl FnOnce(&mut Json<'_>) -> anyhow::Result<()>,
-) -> anyhow::Result<Verdict> {
-    check_places(&[to], "json", &[from])?;
-    write_text(to, readers, |out| write(&mut Json::new(out)))
-        .with_context(|| format!("cannot export {} to {}", from.display(), to.display()))?;
-    Ok(Verdict::Done)
+/// The files that can be written as JSON.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Kind {
+    Witness,
+    Constraints,
+    Powers,
+    Key,
+}
+
+pub(super) fn export(
+    kind: Kind,
+    from: &Input,
+    mut to: Target<'_>,
+    console: &Console,
+) -> anyhow::Result<()> {
+    check_places(to.path().as_slice(), "json", from.path().as_slice())?;
+    let readers = if kind == Kind::Witness { Readers::Owner } else { Readers::Anyone };
+    let written = write_text(&mut to, readers, |out| {
+        let json = &mut Json::new(out);
+        match kind {
+            Kind::Witness => json
+                .list(read_values(from)?.values(), |json, wire| json.value(numbers::decimal(wire))),
+            Kind::Constraints => json.object(|json| constraints::write(from, json)),
+            Kind::Powers => json.object(|json| powers::write(from, json, console)),
+            Kind::Key => json.object(|json| key::write(from, json)),
+        }
+    });
+    written.with_context(|| format!("cannot export {from} to {to}"))
 }

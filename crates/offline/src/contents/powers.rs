@@ -6,8 +6,8 @@ use super::json::Json;
 use super::numbers::{Montgomery, decimal};
 use crate::console::Console;
 use crate::files::open_powers;
+use crate::place::Input;
 use anyhow::Result;
-use std::path::Path;
 use zkpnet_circom::{PowersContribution, PowersList};
 use zkpnet_groth16::circom::TestKeys;
 use zkpnet_groth16::circom::steps::Step;
@@ -15,8 +15,8 @@ use zkpnet_groth16::circom::steps::Step;
 const CONTRIBUTED: [&str; 5] = ["tauG1", "tauG2", "alphaTauG1", "betaTauG1", "betaG2"];
 const PREPARED: [&str; 4] = ["lTauG1", "lTauG2", "lAlphaTauG1", "lBetaTauG1"];
 
-pub(super) fn write(path: &Path, json: &mut Json<'_>, console: &Console) -> Result<()> {
-    let mut file = open_powers(path)?;
+pub(super) fn write(input: &Input, json: &mut Json<'_>, console: &Console) -> Result<()> {
+    let mut file = open_powers(input)?;
     // The file does not store the hashes of the responses. This computes them.
     let responses = console.long_step("verifying the powers", |progress, stop| {
         Step::new(progress, stop).verify_powers(file.as_any_file(), TestKeys::Allow)

@@ -54,7 +54,6 @@ fn a_command_that_we_lack_is_named() {
     for (line, name) in [
         ("PLONK setup a b c", "plonk setup"),
         ("-v ffv", "fflonk verify"),
-        ("zkey verify init a b c", "zkey verify init"),
         ("zkey export bellman a", "zkey export bellman"),
         ("ptir a b c -nocheck", "powersoftau import response"),
         ("fi a", "file info"),

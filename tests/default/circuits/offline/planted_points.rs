@@ -102,3 +102,28 @@ fn a_verification_names_the_sections_that_it_skips() {
         folder.says(0, &line, &format!("Section 77 of {name} is unknown, and was not checked"));
     }
 }
+
+#[test]
+fn a_ceremony_is_verified_against_its_first_key_with_a_warning() {
+    let folder = Folder::new();
+    let trust = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/trust");
+    let check = |code, circuit: &str, ptau: &str, key: &str, expected: &str| {
+        folder.copy(&trust.join(format!("{circuit}.r1cs")), "circuit.r1cs");
+        folder.copy(&trust.join(format!("{ptau}.ptau")), "powersoftau.ptau");
+        folder.copy(&trust.join(format!("{key}.zkey")), "circuit_final.zkey");
+        folder.ends(0, "groth16 setup --allow-test-key");
+        folder.ends(code, "zkey verify");
+        let said = folder.ends(code, "zkvi");
+        let has_warning = said.contains("This check trusts circuit_0000.zkey");
+        assert!(has_warning && said.contains(expected), "{key}: {said}");
+    };
+    check(1, "square", "square", "planted", "list H does not follow");
+    check(1, "square", "square", "erased", "spare point");
+    check(1, "square", "no-record", "known-powers", "records no contribution");
+    check(1, "square", "false-record", "known-powers", "to the .ptau file");
+    check(1, "square", "repeated", "repeated", "repeats a secret");
+    check(1, "sum", "sum", "sum-planted", "no phase-2 contribution");
+    check(0, "square", "square", "honest", "ZKey Ok!");
+    let itself = "zkey verify init circuit_final.zkey powersoftau.ptau circuit_final.zkey";
+    folder.says(1, itself, "the first key has contributions");
+}

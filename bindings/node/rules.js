@@ -1,0 +1,97 @@
+// What may be passed on to the real snarkjs. Functions and commands follow this one table.
+"use strict";
+
+const { needOriginal } = require("./original.js");
+
+/**
+ * - `never`: snarkjs checks no proof that it makes, and accepts test keys.
+ * - `setup`: only without the addon. A refused file gets no second opinion: snarkjs would, for
+ *   example, make a key that ignores custom gates.
+ * - `check`: as `setup`, and only if test keys are allowed.
+ * - `any`: whenever we lack the function, or cannot use this kind of file.
+ * - `verifier`: as `any`, but only to 0.7.6 or newer.
+ *
+ * @typedef {"never" | "setup" | "check" | "any" | "verifier"} Rule
+ */
+
+/** @type {Record<string, [rule: Rule, ...spellings: string[]]>} Each function, its rule, and the spellings of its command. */
+const RULES = {
+  "groth16.fullProve": ["never", "groth16 fullprove", "g16f", "g16i"],
+  "groth16.prove": ["never", "groth16 prove", "g16p", "zpw", "zksnark proof", "proof"],
+  "groth16.verify": ["never", "groth16 verify", "g16v", "verify"],
+  "groth16.exportSolidityCallData": ["any", "zkey export soliditycalldata", "zkesc", "generatecall"],
+  "zKey.verifyFromInit": ["check", "zkey verify init", "zkvi"],
+  "zKey.verifyFromR1cs": ["check", "zkey verify", "zkv", "zkvr"],
+  "powersOfTau.verify": ["check", "powersoftau verify", "ptv"],
+  "zKey.newZKey": ["setup", "groth16 setup", "g16s", "zkn", "zkey new"],
+  "zKey.contribute": ["setup", "zkey contribute", "zkc"],
+  "zKey.beacon": ["setup", "zkey beacon", "zkb"],
+  "powersOfTau.newAccumulator": ["setup", "powersoftau new", "ptn"],
+  "powersOfTau.contribute": ["setup", "powersoftau contribute", "ptc"],
+  "powersOfTau.beacon": ["setup", "powersoftau beacon", "ptb"],
+  "powersOfTau.preparePhase2": ["setup", "powersoftau prepare phase2", "pt2"],
+  "powersOfTau.exportJson": ["setup", "powersoftau export json", "ptej"],
+  "powersOfTau.exportChallenge": ["any", "powersoftau export challenge", "ptec"],
+  "powersOfTau.challengeContribute": ["any", "powersoftau challenge contribute", "ptcc"],
+  "powersOfTau.importResponse": ["any", "powersoftau import response", "ptir"],
+  "powersOfTau.convert": ["any", "powersoftau convert", "ptcv"],
+  "powersOfTau.truncate": ["any", "powersoftau truncate", "ptt"],
+  "zKey.exportBellman": ["any", "zkey export bellman", "zkeb"],
+  "zKey.bellmanContribute": ["any", "zkey bellman contribute", "zkbc"],
+  "zKey.importBellman": ["any", "zkey import bellman", "zkib"],
+  "zKey.exportVerificationKey": ["any", "zkey export verificationkey", "zkev"],
+  "zKey.exportSolidityVerifier": ["any", "zkey export solidityverifier", "zkesv", "generateverifier"],
+  "zKey.exportJson": ["any", "zkey export json", "zkej"],
+  "r1cs.info": ["any", "r1cs info", "ri", "info"],
+  "r1cs.print": ["any", "r1cs print", "rp", "print"],
+  "r1cs.exportJson": ["any", "r1cs export json", "rej"],
+  "wtns.calculate": ["any", "wtns calculate", "wc", "calculatewitness"],
+  "wtns.debug": ["any", "wtns debug", "wd"],
+  "wtns.exportJson": ["any", "wtns export json", "wej"],
+  "wtns.check": ["any", "wtns check", "wchk"],
+  "plonk.setup": ["any", "plonk setup", "pks"],
+  "plonk.prove": ["any", "plonk prove", "pkp"],
+  "plonk.fullProve": ["any", "plonk fullprove", "pkf"],
+  "plonk.verify": ["verifier", "plonk verify", "pkv"],
+  "plonk.exportSolidityCallData": ["any"],
+  "fflonk.setup": ["any", "fflonk setup", "ffs"],
+  "fflonk.prove": ["any", "fflonk prove", "ffp"],
+  "fflonk.fullProve": ["any", "fflonk fullprove", "fff"],
+  "fflonk.verify": ["verifier", "fflonk verify", "ffv"],
+  "fflonk.exportSolidityCallData": ["any"],
+  "fflonk.exportSolidityVerifier": ["any"],
+  "file.info": ["any", "file info", "fi"],
+};
+
+/**
+ * Reads a command line as snarkjs does. It ignores case, and takes options anywhere.
+ *
+ * @param {string[]} words
+ * @returns {{ name: string, rest: string[] } | undefined} The command's function, and all other words.
+ */
+function findCommand(words) {
+  const places = [...words.keys()].filter((place) => !words[place].startsWith("-"));
+  for (const [name, [, ...spellings]] of Object.entries(RULES)) {
+    const found = spellings.map((spelling) => spelling.toUpperCase().split(" "))
+      .find((parts) => parts.every((part, n) => words[places[n]]?.toUpperCase() === part));
+    if (found) return { name, rest: words.filter((_, place) => !places.slice(0, found.length).includes(place)) };
+  }
+}
+
+/**
+ * @param {string} name A function that has failed with ZKPNET_UNSUPPORTED.
+ * @param {boolean} isLacking Whether we lack the function itself, and not only the kind of its file.
+ * @returns {boolean}
+ */
+function isPassedOn(name, isLacking) {
+  const [rule] = RULES[name];
+  return rule !== "never" && (isLacking || rule === "any" || rule === "verifier");
+}
+
+/** @type {(name: string) => boolean} Whether snarkjs may run this only if test keys are allowed. */
+const isWeakCheck = (name) => RULES[name][0] === "check";
+
+/** @type {(name: string, reason: string) => string} The folder of a snarkjs that may run this. Throws if there is none. */
+const originalFor = (name, reason) => needOriginal(reason, RULES[name][0] === "verifier");
+
+module.exports = { findCommand, isPassedOn, isWeakCheck, originalFor };

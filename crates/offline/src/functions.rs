@@ -1,0 +1,203 @@
+//! The commands as functions, for the package for Node.js. They print nothing, change no setting of
+//! the process, and can have their files in memory.
+
+pub use crate::ceremony::keys::Basis;
+use crate::ceremony::keys::{self, Origin};
+use crate::ceremony::{beacon_value, curve, powers};
+use crate::code::{code_of, is_of_ceremony};
+use crate::console::Console;
+pub use crate::console::Line;
+pub use crate::contents::Kind;
+pub use crate::place::Input;
+use crate::place::Target;
+use crate::print::in_words;
+use crate::{Verdict, contents, wtns, zkey};
+use std::fmt::Display;
+use std::ops::RangeInclusive;
+use std::path::Path;
+use std::str::FromStr;
+use zkpnet_circom::{Beacon, POWER_MAX};
+use zkpnet_export::evm::Interface;
+use zkpnet_groth16::circom::steps::{Contributor, Secret, StepError};
+use zkpnet_groth16::circom::{SetupError, TestKeys};
+use zkpnet_prover::Stop;
+use zkpnet_prover::binding::{Code, Error};
+
+/// The file that a contribution changes.
+#[derive(Clone, Copy)]
+pub enum Phase {
+    Powers,
+    Key,
+}
+
+/// What a function has done.
+pub struct Report {
+    /// Otherwise snarkjs' function reports the failure by its result. The last line has the reason.
+    pub is_done: bool,
+    pub lines: Vec<Line>,
+    /// The hash that snarkjs' function returns. Empty if it has none.
+    pub hash: Vec<u8>,
+    /// The new file, if no path was given for it.
+    pub output: Vec<u8>,
+}
+
+/// One call of a function.
+pub struct Call {
+    console: Console,
+    test_keys: TestKeys,
+    output: Vec<u8>,
+}
+
+type Outcome = Result<Report, Error>;
+
+impl Call {
+    pub fn new(test_keys: TestKeys, stop: Stop) -> Self {
+        Self { console: Console::of_function(stop), test_keys, output: Vec::new() }
+    }
+
+    /// The curve and the power are texts, because they come from JavaScript unchecked.
+    pub fn new_powers(mut self, name: &str, power: &str, to: Option<&Path>) -> Outcome {
+        let curve = curve(name).map_err(|reason| invalid("the curve", name, reason))?;
+        let power = number("the power", power, 1..=POWER_MAX)?;
+        let made = powers::new(curve, power, target(to, &mut self.output), &self.console);
+        self.report(made.map(Vec::from), is_unsuitable)
+    }
+
+    pub fn prepare_powers(mut self, old: &Input, to: Option<&Path>) -> Outcome {
+        let made = powers::prepare(old, target(to, &mut self.output), &self.console);
+        self.report(made.map(no_hash), is_unsuitable)
+    }
+
+    pub fn verify_powers(self, ptau: &Input) -> Outcome {
+        let checked = powers::verify(ptau, self.test_keys, &self.console);
+        self.report(checked.map(no_hash), is_of_ceremony)
+    }
+
+    pub fn new_key(mut self, r1cs: &Input, ptau: &Input, to: Option<&Path>) -> Outcome {
+        let to = target(to, &mut self.output);
+        let made = keys::setup(r1cs, ptau, to, self.test_keys, &self.console);
+        self.report(made.map(Vec::from), is_unsuitable)
+    }
+
+    pub fn contribute(
+        self,
+        phase: Phase,
+        old: &Input,
+        to: Option<&Path>,
+        name: Option<&str>,
+        entropy: &[u8],
+    ) -> Outcome {
+        self.add(phase, old, to, Contributor { name, secret: Secret::Random(entropy) })
+    }
+
+    pub fn beacon(
+        self,
+        phase: Phase,
+        old: &Input,
+        to: Option<&Path>,
+        name: Option<&str>,
+        [value, exponent]: [&str; 2],
+    ) -> Outcome {
+        let value = beacon_value(value).map_err(|reason| invalid("the beacon", value, reason))?;
+        let iterations_log = number("the exponent", exponent, 10..=63)?;
+        let beacon = Beacon { value: value.into(), iterations_log };
+        self.add(phase, old, to, Contributor { name, secret: Secret::Beacon(&beacon) })
+    }
+
+    fn add(mut self, phase: Phase, old: &Input, to: Option<&Path>, by: Contributor<'_>) -> Outcome {
+        let to = target(to, &mut self.output);
+        let made = match phase {
+            Phase::Powers => powers::contribute(old, to, by, &self.console),
+            Phase::Key => keys::contribute(old, to, by, None, &self.console),
+        };
+        self.report(made.map(Vec::from), is_unsuitable)
+    }
+
+    pub fn verify_key(self, basis: Basis, ptau: Input, zkey: &Input) -> Outcome {
+        let origin = Origin { basis, ptau, test_keys: self.test_keys };
+        let checked = keys::verify(zkey, &origin, &self.console);
+        self.report(checked.map(no_hash), is_of_ceremony)
+    }
+
+    pub fn check_witness(self, r1cs: &Input, witness: &Input) -> Outcome {
+        let checked = wtns::check(r1cs, witness, &self.console);
+        let is_done = matches!(checked, Ok(Verdict::Done));
+        Ok(Report { is_done, ..self.report(checked.map(no_hash), is_unsuitable)? })
+    }
+
+    pub fn export_json(mut self, kind: Kind, file: &Input) -> Outcome {
+        let made = contents::export(kind, file, Target::Memory(&mut self.output), &self.console);
+        self.report(made.map(no_hash), is_unsuitable)
+    }
+
+    pub fn contract(mut self, zkey: &Input) -> Outcome {
+        let source = zkey::contract(zkey, Interface::Snarkjs, self.test_keys, &self.console);
+        let made = source.map(|source| self.output = source.into());
+        self.report(made.map(no_hash), is_unsuitable)
+    }
+
+    /// The output is JSON, with the curve's name and snarkjs' names for the sizes.
+    pub fn info(mut self, r1cs: &Input) -> Outcome {
+        let made = keys::info(r1cs, &self.console).map(|(header, labels)| {
+            let sizes = serde_json::json!({
+                "curve": header.curve.as_str(),
+                "nVars": header.wires,
+                "nOutputs": header.public_outputs,
+                "nPubInputs": header.public_inputs,
+                "nPrvInputs": header.private_inputs,
+                "nLabels": labels,
+                "nConstraints": header.constraints,
+            });
+            self.output = sizes.to_string().into();
+        });
+        self.report(made.map(no_hash), is_unsuitable)
+    }
+
+    /// `is_verdict` tells the failures that snarkjs' function reports by its result.
+    fn report(
+        self,
+        hash: anyhow::Result<Vec<u8>>,
+        is_verdict: fn(&anyhow::Error) -> bool,
+    ) -> Outcome {
+        let is_done = hash.is_ok();
+        let hash = hash.or_else(|error| {
+            if !is_verdict(&error) {
+                return Err(Error::Coded(code_of(&error), in_words(&error)));
+            }
+            self.console.say("ERROR", &in_words(&error));
+            Ok(Vec::new())
+        })?;
+        Ok(Report { is_done, lines: self.console.into_lines(), hash, output: self.output })
+    }
+}
+
+fn target<'a>(path: Option<&'a Path>, memory: &'a mut Vec<u8>) -> Target<'a> {
+    path.map_or(Target::Memory(memory), Target::Path)
+}
+
+fn no_hash<T>(_: T) -> Vec<u8> {
+    Vec::new()
+}
+
+/// Whether the powers of tau are intact, but do not fit the circuit.
+fn is_unsuitable(error: &anyhow::Error) -> bool {
+    use SetupError::{Curve, NotPrepared};
+    matches!(
+        error.downcast_ref(),
+        Some(StepError::TooSmall { .. } | StepError::Input(Curve { .. } | NotPrepared))
+    )
+}
+
+fn invalid(what: &str, value: &str, reason: &str) -> Error {
+    Error::Coded(Code::INVALID_ARGUMENT, format!("invalid value '{value}' for {what}: {reason}"))
+}
+
+fn number<N: FromStr + PartialOrd + Display>(
+    what: &str,
+    text: &str,
+    range: RangeInclusive<N>,
+) -> Result<N, Error> {
+    text.parse().ok().filter(|number| range.contains(number)).ok_or_else(|| {
+        invalid(what, text, &format!("it must be from {} to {}", range.start(), range.end()))
+    })
+}
