@@ -4,7 +4,7 @@
 
 export type Status = "pending" | "assigned" | "in_progress" | "completed" | "failed" | "cancelled";
 export type Priority = "low" | "normal" | "high";
-export type Format = "snarkjs" | "arkworks" | "gnark" | "evm";
+export type Format = "snarkjs" | "arkworks" | "gnark" | "evm" | "evm-snarkjs" | "evm-general";
 
 /** Options that every submission accepts. */
 export interface Options {
@@ -202,10 +202,14 @@ export interface ExportAnswer {
   curve: string;
   proof: any;
   public_signals: any;
-  /** For `evm`, a Solidity contract that checks the circuit's proofs. */
+  /** For `evm` and `evm-snarkjs`, a Solidity contract. For `evm-general`, a constructor's argument. */
   verifying_key: any;
-  /** For `evm`, a call of the contract. */
+  /** For `evm` and `evm-general`, a call of the contract. */
   calldata?: string;
+  /** For the `evm` formats, the ABI of the contract's `verifyProof`. */
+  abi?: any;
+  /** The arguments of that function, as ethers and viem take them. */
+  arguments?: any;
   /** For `evm` on BN254, `[a, b, c, signals]` for a contract that snarkjs has made. */
   snarkjs_arguments?: any;
   /** What users should know about the key or the contract. */
@@ -315,16 +319,16 @@ export class InvalidMessage extends ZkpnetError {}
 
 export interface ClientOptions {
   /** The URL of the service. By default, that of the variable `ZKPNET_SERVER`. */
-  server?: string;
+  server?: string | undefined;
   /** By default, that of the variable `ZKPNET_API_KEY`. */
-  apiKey?: string;
+  apiKey?: string | undefined;
   /**
    * In Node.js: a PEM file with further CAs to trust. By default, that of the variable
    * `ZKPNET_CA_FILE`.
    */
-  caFile?: string | URL;
+  caFile?: string | URL | undefined;
   /** For how long a request is repeated when the service is busy or does not answer. */
-  retrySeconds?: number;
+  retrySeconds?: number | undefined;
 }
 
 export interface WaitOptions {

@@ -238,6 +238,10 @@ enum Program {
     Gnark,
     /// A Solidity contract, and a call of it
     Evm,
+    /// A contract with snarkjs' interface, and the arguments for it or for one that snarkjs made
+    EvmSnarkjs,
+    /// The key for the constructor of a general contract, and a call of that
+    EvmGeneral,
 }
 
 #[derive(Debug, clap::Args)]
@@ -483,6 +487,8 @@ pub(super) fn export(args: &ExportArgs) -> Result<Verdict, Failure> {
         Program::Arkworks => "arkworks",
         Program::Gnark => "gnark",
         Program::Evm => "evm",
+        Program::EvmSnarkjs => "evm-snarkjs",
+        Program::EvmGeneral => "evm-general",
     };
     let task = whole_id(&args.service, &args.task)?;
     let path = format!("/api/v1/tasks/{}/proof?format={format}", percent_encode(&task));
@@ -491,8 +497,14 @@ pub(super) fn export(args: &ExportArgs) -> Result<Verdict, Failure> {
         Program::Snarkjs => ["proof.json", "public.json", "verification_key.json"],
         Program::Arkworks | Program::Gnark => ["proof.bin", "public.bin", "verifying_key.bin"],
         Program::Evm => ["calldata.txt", "public.json", "Verifier.sol"],
+        Program::EvmSnarkjs => ["arguments.json", "public.json", "Verifier.sol"],
+        Program::EvmGeneral => ["calldata.txt", "public.json", "key.txt"],
     };
-    let proof = if args.format == Program::Evm { export.calldata.into() } else { export.proof };
+    let proof = match args.format {
+        Program::Evm | Program::EvmGeneral => export.calldata.into(),
+        Program::EvmSnarkjs => export.arguments.into(),
+        Program::Snarkjs | Program::Arkworks | Program::Gnark => export.proof,
+    };
     let contents = files.into_iter().zip([proof, export.public_signals, export.verifying_key]);
     create_folder(&args.to)?;
     let paths = files.map(|file| args.to.join(file));

@@ -5,7 +5,7 @@ from typing import Any, Literal, NotRequired, TypedDict
 
 Status = Literal["pending", "assigned", "in_progress", "completed", "failed", "cancelled"]
 Priority = Literal["low", "normal", "high"]
-Format = Literal["snarkjs", "arkworks", "gnark", "evm"]
+Format = Literal["snarkjs", "arkworks", "gnark", "evm", "evm-snarkjs", "evm-general"]
 CheckInputs = Literal["auto", "coordinator", "worker"]
 
 
@@ -209,9 +209,13 @@ class ExportAnswer(TypedDict):
     proof: Any
     public_signals: Any
     verifying_key: Any
-    """For `evm`, a Solidity contract that checks the circuit's proofs."""
+    """For `evm` and `evm-snarkjs`, a contract. For `evm-general`, a constructor's argument."""
     calldata: NotRequired[str]
-    """For `evm`, a call of the contract."""
+    """For `evm` and `evm-general`, a call of the contract."""
+    abi: NotRequired[Any]
+    """For the `evm` formats, the ABI of the contract's `verifyProof`."""
+    arguments: NotRequired[Any]
+    """The arguments of that function."""
     snarkjs_arguments: NotRequired[Any]
     """For `evm` on BN254, `[a, b, c, signals]` for a contract that snarkjs has made."""
     warnings: NotRequired[list[str]]

@@ -364,7 +364,8 @@ pub(crate) async fn one(
             description = "The circuit's name, or the digest of its verifying key"),
         ("format" = inline(Option<KeyFormat>), Query,
             description = "`json` (the default), or that of another program: `snarkjs`, `arkworks`, \
-                           `gnark` or `evm` (a Solidity contract)")
+                           `gnark`, `evm` or `evm-snarkjs` (a Solidity contract), or \
+                           `evm-general` (the argument of a general contract's constructor)")
     ),
     responses(
         (status = 200, description = "The key", body = VerifyingKeyResponse),

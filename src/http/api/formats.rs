@@ -11,15 +11,22 @@ pub(super) enum Format {
     Snarkjs,
     Arkworks,
     Gnark,
+    /// A contract for one circuit.
     Evm,
+    /// The same with only the function of snarkjs' contracts.
+    EvmSnarkjs,
+    /// The contracts for all circuits.
+    EvmGeneral,
 }
 
 impl Format {
-    const ALL: [(&'static str, Format); 4] = [
+    const ALL: [(&'static str, Format); 6] = [
         ("snarkjs", Format::Snarkjs),
         ("arkworks", Format::Arkworks),
         ("gnark", Format::Gnark),
         ("evm", Format::Evm),
+        ("evm-snarkjs", Format::EvmSnarkjs),
+        ("evm-general", Format::EvmGeneral),
     ];
 
     /// A verifying key in this format: JSON, source code, or hexadecimal.
@@ -31,24 +38,40 @@ impl Format {
             }
             Self::Gnark => hex::encode(gnark::verifying_key(key)).into(),
             Self::Evm => contract(key, registered).into(),
+            // This name gives the contract that of snarkjs, `Groth16Verifier`.
+            Self::EvmSnarkjs => {
+                let source = evm::solidity_with(key, "Groth16", evm::Interface::Snarkjs);
+                with_warnings(&source, key, registered).into()
+            }
+            Self::EvmGeneral => prefixed(&evm::key(key)).into(),
         }
     }
 
     /// What users should know before they rely on a key in this format.
     pub(super) fn warnings(self, key: &KeyPoints, registered: &Circuit) -> Vec<String> {
-        let size = matches!(self, Self::Evm).then(|| evm::size_warning(key)).flatten();
+        let size =
+            matches!(self, Self::Evm | Self::EvmSnarkjs).then(|| evm::size_warning(key)).flatten();
         forgery_warning(registered).into_iter().chain(size).collect()
     }
 
     pub(super) fn parse(text: &str) -> Result<(&'static str, Format), &'static str> {
         let found = Self::ALL.into_iter().find(|(name, _)| *name == text);
-        found.ok_or("must be snarkjs, arkworks, gnark or evm")
+        found.ok_or("must be snarkjs, arkworks, gnark, evm, evm-snarkjs or evm-general")
     }
 }
 
-/// The Solidity verifier of a key. Its warnings are comments, because the file travels alone.
+/// The Solidity verifier of a key.
 pub(crate) fn contract(key: &KeyPoints, registered: &Circuit) -> String {
-    let source = evm::solidity(key, registered.id.name());
+    with_warnings(&evm::solidity(key, registered.id.name()), key, registered)
+}
+
+/// Bytes as the libraries for Ethereum take them.
+pub(super) fn prefixed(bytes: &[u8]) -> String {
+    format!("0x{}", hex::encode(bytes))
+}
+
+/// A contract's warnings are comments, because the file travels alone.
+fn with_warnings(source: &str, key: &KeyPoints, registered: &Circuit) -> String {
     let comment = |warning: &String| format!("// WARNING: {warning}\n");
     let comments: String = Format::Evm.warnings(key, registered).iter().map(comment).collect();
     // Tools expect the licence in the first line.

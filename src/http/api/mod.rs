@@ -7,6 +7,7 @@ pub(super) mod batch;
 mod call;
 pub(super) mod circuits;
 pub(super) mod cluster;
+mod contract_call;
 pub(super) mod events;
 pub(super) mod files;
 pub(super) mod formats;

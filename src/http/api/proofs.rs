@@ -2,7 +2,8 @@
 
 use super::call::{ApiResult, Call};
 use super::circuits::read_key;
-use super::formats::{Format, json};
+use super::contract_call::ContractCall;
+use super::formats::{Format, json, prefixed};
 use super::snarkjs::little_endian;
 use super::tasks::open_enums::ProofFormat;
 use super::tasks::task_id;
@@ -32,10 +33,15 @@ pub struct ExportResponse {
     pub proof: serde_json::Value,
     /// The public signals, in the circuit's order.
     pub public_signals: serde_json::Value,
-    /// The verifying key. For `evm`, a Solidity contract that checks the circuit's proofs.
+    /// The verifying key. For `evm` and `evm-snarkjs`, a Solidity contract that checks the
+    /// circuit's proofs. For `evm-general`, the argument of a general contract's constructor.
     pub verifying_key: serde_json::Value,
-    /// A call of the contract's `verifyProof`. Only for `evm`.
+    /// A call of the contract's `verifyProof`. Only for `evm` and `evm-general`.
     pub calldata: Option<String>,
+    /// The ABI of the contract's `verifyProof`, without overloads. Only for the `evm` formats.
+    pub abi: Option<serde_json::Value>,
+    /// The arguments of that function, as ethers and viem take them.
+    pub arguments: Option<serde_json::Value>,
     /// The arguments `[a, b, c, signals]` of `verifyProof` in a contract that snarkjs has made.
     /// Only for `evm` on BN254.
     pub snarkjs_arguments: Option<serde_json::Value>,
@@ -79,7 +85,8 @@ pub(crate) fn key_of_task(state: &AppState, task: &Task) -> Result<Option<Circui
     params(
         ("id" = String, Path, description = "The task's id"),
         ("format" = inline(Option<ProofFormat>), Query,
-            description = "`snarkjs` (the default), `arkworks`, `gnark` or `evm`")
+            description = "`snarkjs` (the default), `arkworks`, `gnark`, `evm`, `evm-snarkjs` or \
+                           `evm-general`")
     ),
     responses(
         (status = 200, description = "The proof, its public signals and its key",
@@ -104,7 +111,13 @@ pub(crate) async fn export_proof(call: Call, path: Path<String>) -> ApiResult {
         return Err(Problem::new(ProblemCode::NoProof, detail));
     };
     let snarkjs_arguments = (matches!(format, Format::Evm) && key.curve() == Curve::Bn254)
-        .then(|| json(&format!("[{}]", snarkjs::solidity_calldata(&proof, &signals))));
+        .then(|| ContractCall::with_points(&proof, &signals).arguments);
+    let contract_call = match format {
+        Format::Evm | Format::EvmGeneral => Some(ContractCall::with_bytes(&proof, &signals)),
+        Format::EvmSnarkjs => Some(ContractCall::with_points(&proof, &signals)),
+        Format::Snarkjs | Format::Arkworks | Format::Gnark => None,
+    };
+    let (abi, arguments) = contract_call.map(|call| (call.abi, call.arguments)).unzip();
     let form = arkworks::Form::Compressed;
     let signals_json = || json(&snarkjs::public_json(&signals));
     let (proof, public_signals, calldata) = match format {
@@ -119,10 +132,11 @@ pub(crate) async fn export_proof(call: Call, path: Path<String>) -> ApiResult {
             hex::encode(gnark::public_witness(&signals)).into(),
             None,
         ),
-        Format::Evm => {
-            let calldata = format!("0x{}", hex::encode(evm::calldata(&proof, &signals)));
+        Format::Evm | Format::EvmGeneral => {
+            let calldata = prefixed(&evm::calldata(&proof, &signals));
             (hex::encode(evm::proof(&proof)).into(), signals_json(), Some(calldata))
         }
+        Format::EvmSnarkjs => (hex::encode(evm::proof(&proof)).into(), signals_json(), None),
     };
     let verifying_key = format.verifying_key(key.points(), &registered);
     Ok(HttpResponse::Ok().json(ExportResponse {
@@ -133,6 +147,8 @@ pub(crate) async fn export_proof(call: Call, path: Path<String>) -> ApiResult {
         public_signals,
         verifying_key,
         calldata,
+        abi,
+        arguments,
         snarkjs_arguments,
         warnings: format.warnings(key.points(), &registered),
         request_id: call.id.0,

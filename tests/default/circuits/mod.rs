@@ -224,6 +224,7 @@ fn circuits_with_the_same_key_keep_their_own_witness_generators() {
     let imaginary: num_bigint::BigUint = imaginary.parse().unwrap();
     assert_eq!(exported["snarkjs_arguments"][1][0][0], format!("0x{imaginary:064x}"));
     assert!(contract.as_str().unwrap().contains("contract Without"), "{contract}");
+    assert_fits_contracts(client, &export, &without["snarkjs"]);
     let mut changed = proved;
     changed["public_inputs"]["years"] = json!(format!("0x{:064x}", 99));
     assert!(said_with(1, &verify(&changed)).contains("does not hold"));
@@ -623,4 +624,36 @@ fn another_coordinator_makes_the_key_if_the_leader_is_killed_while_it_does() {
     assert!(adding.said().contains("key dev"), "{}", adding.said());
     let _worker = lab.worker(&places);
     proved(&client, submitted["task_id"].as_str().unwrap());
+}
+
+/// Compares the exports for Ethereum with the proof and the key in snarkjs' forms.
+fn assert_fits_contracts(client: &Client, evm_export: &str, claim: &Value) {
+    let [ours, snarkjs, general] = ["", "-snarkjs", "-general"]
+        .map(|suffix| client.get(&format!("{evm_export}{suffix}")).unwrap().body);
+    let word = |decimal: &Value| {
+        format!("0x{:064x}", decimal.as_str().unwrap().parse::<num_bigint::BigUint>().unwrap())
+    };
+    let [a, b, c] = ["pi_a", "pi_b", "pi_c"].map(|point| &claim["proof"][point]);
+    let points = [&a[0], &a[1], &b[0][1], &b[0][0], &b[1][1], &b[1][0], &c[0], &c[1]].map(word);
+    let signals: Vec<_> = claim["publicSignals"].as_array().unwrap().iter().map(word).collect();
+    let types = |export: &Value| -> Value {
+        let [function] = &export["abi"].as_array().unwrap()[..] else { panic!("{export}") };
+        function["inputs"].as_array().unwrap().iter().map(|input| input["type"].clone()).collect()
+    };
+    for export in [&ours, &general] {
+        let proof = format!("0x{}", points.concat().replace("0x", ""));
+        assert_eq!(export["arguments"], json!([proof, signals]));
+        assert_eq!(types(export), json!(["bytes", "uint256[]"]));
+    }
+    let arguments = json!([points[..2], [points[2..4], points[4..6]], points[6..], signals]);
+    assert_eq!([&snarkjs["arguments"], &ours["snarkjs_arguments"]], [&arguments; 2]);
+    assert_eq!(types(&snarkjs), json!(["uint256[2]", "uint256[2][2]", "uint256[2]", "uint256[3]"]));
+    let source = snarkjs["verifying_key"].as_str().unwrap();
+    assert!(source.contains("contract Groth16Verifier") && source.contains(">=0.7.0"), "{source}");
+    assert_eq!(source.matches("function verifyProof").count(), 1);
+    // On BN254, the general contract's key begins with IC[0] and IC[1].
+    let key = client.get(&evm_export.replace("=evm", "=snarkjs")).unwrap().body;
+    let ic = &key["verifying_key"]["IC"];
+    let first = [&ic[0][0], &ic[0][1], &ic[1][0], &ic[1][1]].map(word).concat().replace("0x", "");
+    assert!(general["verifying_key"].as_str().unwrap().starts_with(&format!("0x{first}")));
 }

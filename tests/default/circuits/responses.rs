@@ -247,6 +247,8 @@ fn a_dev_key_warns_in_its_contract_and_keeps_its_names_when_it_is_replaced() {
         assert!(response["verifying_key"].as_str().unwrap().starts_with("// SPDX"));
         let warnings = (warns(&response["verifying_key"]), warns(&response["warnings"][0]));
         assert_eq!(warnings, (is_dev, is_dev), "{path}");
+        assert_eq!(warns(&get(&format!("{path}?format=evm-snarkjs"))["verifying_key"]), is_dev);
+        assert_eq!(warns(&get(&format!("{path}?format=evm-general"))["warnings"][0]), is_dev);
     }
     let names = json!(["commitment", "today", "years"]);
     assert_eq!(get(&format!("circuits/{digest}/verifying-key"))["public_inputs"], names);

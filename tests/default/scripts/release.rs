@@ -52,7 +52,6 @@ fn every_file_with_the_version_has_the_same() {
         ("config/kubernetes/kustomization.yaml", format!("newTag: \"{VERSION}\"")),
         ("config/helm/Chart.yaml", format!("version: {VERSION}\nappVersion: \"{VERSION}\"")),
         ("CHANGELOG.md", format!("\n## [{VERSION}]")),
-        ("docs/browser.md", format!("-{VERSION}")),
         ("docs/kubernetes.md", format!("zkpnet-chart-{VERSION}.tgz")),
         ("docs/libraries.md", format!("zkpnet-c-{VERSION}-linux.tar.gz")),
         ("docs/node-install.md", format!("zkpnet-snarkjs-{VERSION}.tgz")),

@@ -29,8 +29,8 @@ pub(crate) const fn points_to_check(key: &ZkeyHeader) -> usize {
 }
 
 /// Checks the powers, and the lists of a key whose points are valid. B2 has been compared with B1
-/// before. The record must have the hash of the key before the first contribution. Returns the spare
-/// point.
+/// before. The record must have the hash of the key before the first contribution. Returns the
+/// spare point.
 pub(crate) fn check<E: Engine>(
     source: &mut Source<'_>,
     file: &mut KeyFile<'_>,

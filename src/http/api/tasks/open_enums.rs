@@ -73,8 +73,8 @@ macro_rules! names {
 }
 
 names! {
-    ProofFormat "A program that checks proofs." ["snarkjs", "arkworks", "gnark", "evm"];
-    KeyFormat "The form of a verifying key." ["json", "snarkjs", "arkworks", "gnark", "evm"];
+    ProofFormat "A program that checks proofs." ["snarkjs", "arkworks", "gnark", "evm", "evm-snarkjs", "evm-general"];
+    KeyFormat "The form of a verifying key." ["json", "snarkjs", "arkworks", "gnark", "evm", "evm-snarkjs", "evm-general"];
     DeliveryStatus "What became of a message." ["pending", "delivered", "failed"];
     EndName "An end of a task."
         ["completed", "failed", "cancelled", "task.completed", "task.failed", "task.cancelled"];
