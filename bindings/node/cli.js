@@ -7,7 +7,7 @@ const { join } = require("node:path");
 const { findOriginal, isOlder, manifestOf, needOriginal, weakCheck } = require("./original.js");
 const { OTHERS, restrict } = require("./private.js");
 const { findCommand, isPassedOn, isWeakCheck, originalFor } = require("./rules.js");
-const { isSet, loadAddon } = require("./system.js");
+const { isSet, loadAddon, logProof } = require("./system.js");
 
 /** The version of snarkjs whose commands we follow. */
 const FOLLOWED = "0.7.6";
@@ -45,7 +45,9 @@ function runOwn() {
     return { reason: error.message, hasAddon: false };
   }
   if (!hasCommand) printVersion(folder ? manifestOf(folder).version : FOLLOWED);
+  const began = Date.now();
   const outcome = addon.runAsSnarkjs(["snarkjs", ...hasCommand ? words : []]);
+  if (outcome === 0 && ["groth16.fullProve", "groth16.prove"].includes(String(command?.name))) logProof("addon", began);
   // Our own export comes first, because it refuses a test key.
   if (outcome === 0 && RENAMED.includes(String(command?.name)) && folder && isOlder(folder, "0.7.0")) {
     return { reason: "scripts for that version expect other names of files and contracts", hasAddon: true };

@@ -6,7 +6,7 @@ const { forwardWitnesses } = require("./forward.js");
 const { nativeBackend } = require("./native.js");
 const { retryChangingFiles } = require("./retry.js");
 const { defaults } = require("./settings.js");
-const { isSet, loadAddon } = require("./system.js");
+const { isSet, loadAddon, logProof } = require("./system.js");
 
 /** @typedef {import("./api.js").Backend} Backend */
 
@@ -40,7 +40,7 @@ function loggingProofs(backend, engine) {
   const logged = async (prove) => {
     const began = Date.now();
     const texts = await prove();
-    if (isSet("ZKPNET_LOG_PROOFS")) console.warn(`zkpnet-prover: proved with the engine ${engine} in ${Date.now() - began} ms`);
+    logProof(engine, began);
     return texts;
   };
   return {

@@ -42,7 +42,7 @@ function needOriginal(reason, verifies) {
   if (folder !== undefined && !(verifies && isOlder(folder, "0.7.6"))) return folder;
   const lines = [
     // These remedies are for users without snarkjs.
-    `${reason.replace(/(; leave out the|: make a key with) .*/, "")}.`,
+    `${reason.replace(/(; leave out the|: make a key with) .*|\.$/, "")}.`,
     `Install snarkjs${verifies ? " 0.7.6 or newer" : ""} under a second name, and zkpnet passes this on to it.`,
     "zkpnet's manual has the steps for Yarn, pnpm and Bun, in docs/node-install.md. With npm, run:",
     "  npm install snarkjs-original@npm:snarkjs && npm ci",

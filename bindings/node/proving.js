@@ -3,6 +3,7 @@
 "use strict";
 
 const fs = require("node:fs/promises");
+const { basename, dirname, join } = require("node:path");
 const { queue } = require("./calls.js");
 const { chooseEngine } = require("./engine.js");
 const { failure } = require("./errors.js");
@@ -29,6 +30,37 @@ async function readText(path) {
   // PowerShell writes UTF-16, and some builds of rapidsnark write their whole buffer.
   const encoding = { 0xff: "utf-16le", 0xfe: "utf-16be" }[Number(bytes[0])] ?? "utf-8";
   return new TextDecoder(encoding).decode(bytes).replaceAll("\0", " ");
+}
+
+/** How the files of a circuit begin. */
+const BINARY = /^(zkey|ptau|r1cs|wtns|.asm)/s;
+
+/**
+ * Refuses outputs that would destroy a file, as `check_places` in crates/offline does.
+ *
+ * @param {string[]} outputs
+ * @param {string[]} inputs
+ * @returns {Promise<void>}
+ */
+async function checkPlaces(outputs, inputs) {
+  /** @type {(path: string) => Promise<string>} A file has one identity under all its names. */
+  const identity = (path) => fs.stat(path, { bigint: true })
+    .then(({ dev, ino }) => `${dev} ${ino}`, async () => join(await fs.realpath(dirname(path)), basename(path)));
+  const taken = await Promise.all(inputs.map(identity));
+  for (const path of outputs) {
+    const found = await fs.stat(path).catch(() => undefined);
+    /** @type {(reason: string) => Error} */
+    const refusal = (reason) => failure("ZKPNET_INVALID_ARGUMENT", `cannot write ${path}: ${reason}`);
+    if (found?.isDirectory()) throw refusal("it is a folder");
+    if (found && !found.isFile()) continue;
+    const own = await identity(path).catch(() => Promise.reject(refusal("no such folder")));
+    if (taken.includes(own)) throw refusal("it is also an input or the other output");
+    taken.push(own);
+    if (!found?.size) continue;
+    const [file, head] = [await fs.open(path), new Uint8Array(4)];
+    await file.read(head, 0, head.length, 0).finally(() => file.close());
+    if (BINARY.test(String.fromCharCode(...head)) || /\.(circom|sym)$/.test(path)) throw refusal("it exists, and is a file of a circuit");
+  }
 }
 
 /** @type {(texts: string[], paths: string[]) => Promise<number>} */
@@ -100,6 +132,7 @@ async function runProving({ name, rest }) {
   }
   const files = filesIn(takes, rest);
   if (!files) throw failure("ZKPNET_UNSUPPORTED", `wrong arguments\n${usage}`);
+  if (name !== "groth16.verify") await checkPlaces(files.slice(-2), files.slice(0, -2));
   const { backend } = chooseEngine();
   return await queue(() => 1, () => {})([], (call) => run(backend, files, call));
 }

@@ -116,4 +116,9 @@ function loadAddon() {
 /** @type {(variable: string) => boolean} Workers and test runners have a copy of the environment, which the addon cannot see. */
 const isSet = (variable) => /^(1|true)$/i.test(process.env[variable] ?? "");
 
-module.exports = { findFolder, isSet, loadAddon };
+/** @type {(engine: string, began: number) => void} */
+function logProof(engine, began) {
+  if (isSet("ZKPNET_LOG_PROOFS")) console.warn(`zkpnet-prover: proved with the engine ${engine} in ${Date.now() - began} ms`);
+}
+
+module.exports = { findFolder, isSet, loadAddon, logProof };

@@ -115,6 +115,19 @@ test("no spelling of a command has snarkjs make or verify a Groth16 proof", (t) 
   for (const line of ["g16p --typo", "groth17 prove"]) assert.match(command(line), /^99 error/);
 });
 
+test("the command destroys no input, writes both outputs or none, and logs its proof", () => {
+  for (const name of ["circuit.zkey", "input.json"]) fs.copyFileSync(age(name), `kept-${name}`);
+  fs.rmSync("one.json", { force: true });
+  const line = `g16f kept-input.json ${age("own.wasm")} ${age("circuit.zkey")} one.json`;
+  for (const second of ["kept-circuit.zkey", "./kept-input.json", "./one.json", "absent/two.json", "bad"]) {
+    assert.match(command(`${line} ${second}`), /^1 error: cannot write/, second);
+  }
+  assert.equal(fs.existsSync("one.json"), false);
+  assert.match(command(`${line} two.json`, { ZKPNET_LOG_PROOFS: "1" }), /^0 zkpnet-prover: proved with the engine \w+ in \d+ ms\n$/);
+  fs.writeFileSync("two.json", fs.readFileSync("two.json", "utf8").replace('"18"', "18.000000000000000001"));
+  assert.match(command(`g16v ${age("verification_key.json")} two.json one.json`), /^1 .*Invalid proof/);
+});
+
 test("snarkjs gets a large number of a file of inputs with all its digits", (t) => {
   install(t);
   fs.appendFileSync(`${FOLDER}/build/main.cjs`, 'process.on("exit", () => console.log(JSON.stringify(calls[0][1])));');

@@ -42,6 +42,7 @@ declare module "node:module" {
 }
 
 declare module "node:path" {
+  export function basename(path: string): string;
   export function dirname(path: string): string;
   export function join(...parts: string[]): string;
   export function resolve(...parts: string[]): string;
@@ -65,7 +66,8 @@ declare module "node:fs/promises" {
   export function readFile(path: string): Promise<Uint8Array>;
   export function realpath(path: string): Promise<string>;
   export function rm(path: string): Promise<void>;
-  export function stat(path: string): Promise<{ isFile(): boolean; mode: number; size: number; mtimeMs: number }>;
+  export function stat(path: string): Promise<{ isFile(): boolean; isDirectory(): boolean; mode: number; size: number; mtimeMs: number }>;
+  export function stat(path: string, options: { bigint: true }): Promise<{ dev: bigint; ino: bigint }>;
   export function writeFile(path: string, content: Uint8Array | string, options?: { mode: number }): Promise<void>;
 }
 

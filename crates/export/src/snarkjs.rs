@@ -171,7 +171,9 @@ pub fn read_public(json: &[u8], curve: Curve) -> Result<Vec<[u8; 32]>, ReadError
 }
 
 /// The digits of a JSON number that is a natural number, such as `120`, `120.0` or `1.2e2`.
-fn integer_digits(json: &str) -> Option<String> {
+#[doc(hidden)]
+#[must_use]
+pub fn integer_digits(json: &str) -> Option<String> {
     let (number, exponent) = json.split_once(['e', 'E']).unwrap_or((json, "0"));
     let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
     let fraction = fraction.trim_end_matches('0');

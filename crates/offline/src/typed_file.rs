@@ -13,6 +13,7 @@ use std::io::{self, Read as _};
 use std::path::Path;
 use zeroize::Zeroizing;
 use zkpnet_circom::parse_json;
+use zkpnet_export::snarkjs::integer_digits;
 pub use zkpnet_prover::description::is_witness;
 
 /// Maximum size of a task, a key or a proof. A key has some hundred bytes for each public signal.
@@ -69,13 +70,13 @@ pub fn read_json(file: &Path) -> anyhow::Result<Value> {
     json_and_text(file).map(|(json, _)| json)
 }
 
-/// Reads `public.json`. Large integers become strings, because a `Value` rounds them.
+/// Reads `public.json`. Large integers and fractions become strings, because a `Value` rounds them.
 pub fn read_public(file: &Path) -> anyhow::Result<Value> {
     let (mut json, text) = json_and_text(file)?;
     let written: Vec<&RawValue> = serde_json::from_str(&text).unwrap_or_default();
     for (signal, written) in json.as_array_mut().into_iter().flatten().zip(written) {
-        if signal.is_f64() && written.get().bytes().all(|byte| byte.is_ascii_digit()) {
-            *signal = written.get().into();
+        if signal.is_f64() {
+            *signal = integer_digits(written.get()).unwrap_or_else(|| written.get().into()).into();
         }
     }
     Ok(json)

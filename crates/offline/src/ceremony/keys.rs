@@ -204,6 +204,11 @@ pub(crate) fn verify(zkey: &Input, origin: &Origin, console: &Console) -> anyhow
         let next = crate::line("zkey verify");
         console.say("WARN", &format!("This check trusts {first}: {risk}. `{next}` checks that."));
     }
+    let is_first = |key: &Zkey<Reader>| key.header().delta2 == key.header().gamma2;
+    if is_first(&key) && first.as_ref().is_some_and(|first| !is_first(first)) {
+        let order = "the keys are swapped: the one without contributions comes first";
+        return Err(SetupError::OtherFirstKey { part: "delta" }).context(order);
+    }
     let check = |choice| {
         console.long_step("verifying the key", |progress, stop| {
             let mut check = KeyCheck::new(r1cs.as_mut(), &mut key, progress, stop)?;

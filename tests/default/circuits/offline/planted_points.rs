@@ -126,4 +126,6 @@ fn a_ceremony_is_verified_against_its_first_key_with_a_warning() {
     check(0, "square", "square", "honest", "ZKey Ok!");
     let itself = "zkey verify init circuit_final.zkey powersoftau.ptau circuit_final.zkey";
     folder.says(1, itself, "the first key has contributions");
+    let swapped = "zkvi circuit_final.zkey powersoftau.ptau circuit_0000.zkey";
+    folder.says(1, swapped, "the keys are swapped");
 }
