@@ -260,8 +260,8 @@ worker:
   # `memory_bytes_max`. `docs/programs.md` explains them.
   # programs:
 
-# PostgreSQL, which stores finished tasks and the audit trail. Without `database.host` no database
-# is used, and the ledger keeps them.
+# PostgreSQL, which stores finished tasks and their attempts. Without `database.host` no database is
+# used, and the ledger keeps them.
 database:
   # The server. A folder, such as `/run/postgresql`, begins with `/`, and its socket is used without
   # TLS. If not set, no database is used.

@@ -91,7 +91,7 @@ fn write_file(part: &Path, sources: &Sources<'_>) -> Result<Manifest, BackupErro
     let mut out = BufWriter::new(create(part)?);
     let manifest = write(&mut out, part, sources)?;
     let file = out.into_inner().map_err(|error| io_error("writing", part)(error.into_error()))?;
-    file.sync_all().map_err(io_error("syncing", part))?;
+    zkpnet_system::sync_output(&file).map_err(io_error("syncing", part))?;
     Ok(manifest)
 }
 

@@ -286,11 +286,7 @@ pub const KINDS: &[Kind] = &[
     ("other_cluster", Weight::Normal, SEARCH),
     ("scheduler_disabled", Weight::Normal, SEARCH),
     ("other", Weight::Normal, SEARCH),
-    (
-        "built_in_key_refused",
-        Weight::Advice,
-        "if you use such a circuit, see docs/keys-and-trust.md",
-    ),
+    ("built_in_key_refused", Weight::Advice, "if you use such a circuit, see docs/ceremony.md"),
     (
         "key_unchecked",
         Weight::Advice,

@@ -2,11 +2,11 @@
 //! name the service may also come before the command, snarkjs' commands have its spellings and its
 //! exit code, and only similar names are suggested.
 
-use super::completion::option_of;
 use super::{Cli, offline};
 use clap::error::{ContextKind, ContextValue};
 use clap::{CommandFactory as _, FromArgMatches as _};
 use std::ffi::OsString;
+use zkpnet_offline::completion::option_of;
 use zkpnet_offline::print::exit_with;
 
 /// Reads the arguments. Prints help or an error and ends the process if there is nothing to run.

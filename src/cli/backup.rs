@@ -207,7 +207,7 @@ fn to_file(args: &TakeArgs, out: &Path) -> Result<(Checked, Beyond), Failure> {
     let waiting = Waiting::new("taking the backup");
     let beyond = match &args.from_data_dir {
         Some(directory) => {
-            from_stopped(args, directory, &beside(out, "work"), Destination::File(&part))
+            from_stopped(args, directory, &beside(out, "zkpnet-work"), Destination::File(&part))
                 .map_err(Failure::Usage)?
         }
         None => {
@@ -306,7 +306,7 @@ fn download(args: &TakeArgs, part: &Path, waiting: &Waiting) -> Result<(), Failu
         received += read as u64;
         waiting.say(format!("taking the backup: {} received", mebibytes(received)));
     }
-    file.sync_all().with_context(failed).map_err(Failure::Usage)
+    zkpnet_system::sync_output(&file).with_context(failed).map_err(Failure::Usage)
 }
 
 /// If a stopped node's files hold entries beyond the newest one that they record as committed, this
@@ -507,7 +507,7 @@ fn publish(part: &Path, out: &Path) -> anyhow::Result<()> {
         // Not every file system supports hard links.
         Err(_) => zkpnet_system::rename(part, out).with_context(failed)?,
     }
-    zkpnet_system::sync_name(out).with_context(failed)
+    zkpnet_system::sync_output_name(out).with_context(failed)
 }
 
 fn not_whole(error: BackupError, part: &Path) -> anyhow::Error {

@@ -1,5 +1,4 @@
-//! `zkpnet circuit`: the circuits of a service, and how users add their own. `zkpnet task prove`
-//! and `zkpnet proof export` use them.
+//! `zkpnet circuit`: the circuits of a service, and how users add their own.
 
 mod check;
 mod prepare;
@@ -7,13 +6,13 @@ mod replacement;
 
 use self::replacement::{Replaced, warn_if_unchecked};
 use super::circuit_files::{CircuitFiles, check_powers};
-use super::client::{CallError, Client, EXCHANGE_TIMEOUT, decode, percent_encode};
+use super::client::{CallError, Client, EXCHANGE_TIMEOUT, circuit_path, decode, percent_encode};
+use super::export::{ExportFilesArgs, export_files};
 use super::leader::{MemberService, at_leader_or_gateway, naming_coordinator};
 use super::output::{cell, printable_lines};
-use super::submission::whole_id;
 use super::terminal::Consent;
 use super::transfer::{
-    PAUSE, Progress, RETRY_LIMIT, WITH_PROGRESS, check_size, download, is_still_checking, retry,
+    PAUSE, Progress, RETRY_LIMIT, WITH_PROGRESS, check_size, is_still_checking, retry,
     retry_while_leading, upload,
 };
 use super::{
@@ -24,12 +23,12 @@ use serde::Serialize;
 use serde_json::Value;
 use std::cell::OnceCell;
 use std::fs::File;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 use zkpnet_http::types::{
-    AddCircuitRequest, CircuitDocument, CircuitListResponse, ExportResponse, ReplaceKeyRequest,
-    ReplaceKeyResponse, ReplaceZkeyRequest,
+    AddCircuitRequest, CircuitDocument, CircuitListResponse, ReplaceKeyRequest, ReplaceKeyResponse,
+    ReplaceZkeyRequest,
 };
 use zkpnet_offline::waiting::Waiting;
 use zkpnet_proof::circom::verify_ceremony;
@@ -190,20 +189,6 @@ pub(super) fn verify_setup(args: &SetupArgs) -> Result<Verdict, Failure> {
 }
 
 #[derive(Debug, clap::Args)]
-struct ExportFilesArgs {
-    /// The circuit's name
-    circuit: String,
-    /// The folder for the files
-    #[arg(long, value_name = "FOLDER", default_value = ".")]
-    to: PathBuf,
-    /// Also write the key, which can have gigabytes
-    #[arg(long)]
-    key: bool,
-    #[command(flatten)]
-    service: ServiceArgs,
-}
-
-#[derive(Debug, clap::Args)]
 struct RemoveArgs {
     /// The circuit's name
     circuit: String,
@@ -211,37 +196,6 @@ struct RemoveArgs {
     consent: Consent,
     #[command(flatten)]
     service: ServiceArgs,
-}
-
-/// Arguments of `zkpnet proof export`.
-#[derive(Debug, clap::Args)]
-pub(super) struct ExportArgs {
-    /// The task's id or short id
-    task: String,
-    /// The program that will check the proof
-    #[arg(long, value_enum, default_value_t = Program::Snarkjs)]
-    format: Program,
-    /// The folder for the files
-    #[arg(long, value_name = "FOLDER", default_value = ".")]
-    to: PathBuf,
-    #[command(flatten)]
-    service: ServiceArgs,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
-enum Program {
-    /// proof.json, public.json and verification_key.json
-    Snarkjs,
-    /// Compressed canonical bytes
-    Arkworks,
-    /// The raw binary form
-    Gnark,
-    /// A Solidity contract, and a call of it
-    Evm,
-    /// A contract with snarkjs' interface, and the arguments for it or for one that snarkjs made
-    EvmSnarkjs,
-    /// The key for the constructor of a general contract, and a call of that
-    EvmGeneral,
 }
 
 #[derive(Debug, clap::Args)]
@@ -396,10 +350,6 @@ fn wait_for_key(client: &Client, path: &str) -> Result<Value, CallError> {
     }
 }
 
-pub(super) fn circuit_path(name: &str) -> String {
-    format!("/api/v1/circuits/{}", percent_encode(name))
-}
-
 fn is_from_ceremony(circuit: &CircuitDocument) -> bool {
     circuit.key_origin.as_deref() == Some("ceremony")
 }
@@ -448,28 +398,6 @@ fn show_circuit(args: &KeyArgs) -> Result<Verdict, Failure> {
     Ok(Verdict::Done)
 }
 
-fn export_files(args: &ExportFilesArgs) -> Result<Verdict, Failure> {
-    let client = args.service.client()?;
-    // An unknown circuit is an error, and a missing file is not.
-    client.get(&circuit_path(&args.circuit), Duration::ZERO)?;
-    create_folder(&args.to)?;
-    let mut written = Vec::new();
-    for kind in ["r1cs", "sym", "wasm", "zkey"].into_iter().take(if args.key { 4 } else { 3 }) {
-        let path = args.to.join(format!("{}.{kind}", args.circuit.replace(':', "-")));
-        let url = format!("{}/files/{kind}", circuit_path(&args.circuit));
-        match download(&client, &url, &path) {
-            // Not every circuit has every file.
-            Err(Failure::Call(CallError::Problem { status: 404, .. })) => {}
-            outcome => {
-                outcome?;
-                written.push(path.display().to_string());
-            }
-        }
-    }
-    print_line(&written.join("\n"))?;
-    Ok(Verdict::Done)
-}
-
 fn remove(args: &RemoveArgs) -> Result<Verdict, Failure> {
     let question = || format!("Remove the circuit {} and its files?", args.circuit);
     if !args.consent.is_given(question)? {
@@ -479,60 +407,6 @@ fn remove(args: &RemoveArgs) -> Result<Verdict, Failure> {
     args.service.at_leader(|client| Ok(client.delete(&path)?))?;
     print_line(&format!("{} removed", args.circuit))?;
     Ok(Verdict::Done)
-}
-
-pub(super) fn export(args: &ExportArgs) -> Result<Verdict, Failure> {
-    let format = match args.format {
-        Program::Snarkjs => "snarkjs",
-        Program::Arkworks => "arkworks",
-        Program::Gnark => "gnark",
-        Program::Evm => "evm",
-        Program::EvmSnarkjs => "evm-snarkjs",
-        Program::EvmGeneral => "evm-general",
-    };
-    let task = whole_id(&args.service, &args.task)?;
-    let path = format!("/api/v1/tasks/{}/proof?format={format}", percent_encode(&task));
-    let export: ExportResponse = args.service.client()?.read(&path, EXCHANGE_TIMEOUT)?;
-    let files = match args.format {
-        Program::Snarkjs => ["proof.json", "public.json", "verification_key.json"],
-        Program::Arkworks | Program::Gnark => ["proof.bin", "public.bin", "verifying_key.bin"],
-        Program::Evm => ["calldata.txt", "public.json", "Verifier.sol"],
-        Program::EvmSnarkjs => ["arguments.json", "public.json", "Verifier.sol"],
-        Program::EvmGeneral => ["calldata.txt", "public.json", "key.txt"],
-    };
-    let proof = match args.format {
-        Program::Evm | Program::EvmGeneral => export.calldata.into(),
-        Program::EvmSnarkjs => export.arguments.into(),
-        Program::Snarkjs | Program::Arkworks | Program::Gnark => export.proof,
-    };
-    let contents = files.into_iter().zip([proof, export.public_signals, export.verifying_key]);
-    create_folder(&args.to)?;
-    let paths = files.map(|file| args.to.join(file));
-    zkpnet_offline::output_file::check_places(&paths.each_ref().map(PathBuf::as_path), "json", &[])
-        .map_err(Failure::Usage)?;
-    let written = contents.map(|(file, content)| -> anyhow::Result<String> {
-        let content = match content {
-            Value::Null => return Err(anyhow!("the service's response has nothing for {file}")),
-            Value::String(text) if file.ends_with(".bin") => hex::decode(text)?,
-            Value::String(text) => text.into_bytes(),
-            value => format!("{value:#}\n").into_bytes(),
-        };
-        let path = args.to.join(file);
-        std::fs::write(&path, content)
-            .with_context(|| format!("cannot write {}", path.display()))?;
-        Ok(path.display().to_string())
-    });
-    let written: Vec<String> = written.collect::<anyhow::Result<_>>().map_err(Failure::Usage)?;
-    print_line(&written.join("\n"))?;
-    for warning in &export.warnings {
-        print_warning(&printable(warning));
-    }
-    Ok(Verdict::Done)
-}
-
-fn create_folder(folder: &Path) -> Result<(), Failure> {
-    let created = std::fs::create_dir_all(folder);
-    created.with_context(|| format!("cannot create {}", folder.display())).map_err(Failure::Usage)
 }
 
 fn replace_key(args: &ReplaceKeyArgs) -> Result<Verdict, Failure> {

@@ -538,3 +538,7 @@ pub(super) fn percent_encode(text: &str) -> String {
         &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
     utf8_percent_encode(text, ENCODED).to_string()
 }
+
+pub(super) fn circuit_path(name: &str) -> String {
+    format!("/api/v1/circuits/{}", percent_encode(name))
+}

@@ -33,6 +33,7 @@ mod config;
 mod context;
 mod doctor;
 mod examination;
+mod export;
 mod follow;
 mod healthcheck;
 mod keys;

@@ -41,6 +41,7 @@ impl LoadArgs {
             zkpnet_prover::environment::KEY_CACHE_MIB,
             zkpnet_prover::environment::GENERATOR_CACHE,
             zkpnet_prover::environment::NO_CACHE,
+            zkpnet_prover::environment::NO_COMPILE,
         ] {
             request.env.remove(&OsString::from(name));
         }

@@ -32,7 +32,7 @@ enum ProofCommand {
   zkpnet proof verify --task-file task.json --verifying-key key.json")]
     Verify(VerifyArgs),
     /// Write a task's proof to files for snarkjs, arkworks, gnark or Ethereum
-    Export(super::circuit::ExportArgs),
+    Export(super::export::ExportArgs),
 }
 
 #[derive(Debug, clap::Args)]
@@ -60,7 +60,7 @@ struct VerifyArgs {
 pub(super) fn run(args: &ProofArgs) -> Result<Verdict, Failure> {
     let args = match &args.command {
         ProofCommand::Verify(args) => args,
-        ProofCommand::Export(args) => return super::circuit::export(args),
+        ProofCommand::Export(args) => return super::export::export_proof(args),
     };
     let finding = verify(args).map_err(Failure::Usage)?;
     let printed = Printer::new(args.output).print(&finding.to_json(), |_| finding.to_text());
@@ -107,7 +107,7 @@ impl Key {
             // With `format=snarkjs`, the API's response has the key in this field.
             let key = file.get("verifying_key").unwrap_or(file);
             ensure!(
-                key.get("IC").is_some() || key.get("protocol").is_some(),
+                key.is_array() || key.get("IC").is_some() || key.get("protocol").is_some(),
                 "the key file must hold what `zkpnet circuit verifying-key NAME` prints, or \
                  snarkjs' verification_key.json"
             );

@@ -1,7 +1,7 @@
 //! `zkpnet task`: submit, prove, get, cancel, retry. `list` has list, and `follow` has watch and
 //! explain.
 
-use super::circuit::circuit_path;
+use super::client::circuit_path;
 use super::client::decode;
 use super::follow::{self, ExplainArgs, WatchArgs};
 use super::leaves::{parse_leaf, read_leaves};

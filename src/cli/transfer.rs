@@ -13,6 +13,7 @@ use std::path::Path;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 use zkpnet_http::types::{AddCircuitRequest, UploadResponse};
+use zkpnet_offline::draft::{Draft, Readers};
 use zkpnet_offline::output_file::check_places;
 use zkpnet_offline::waiting::Waiting;
 use zkpnet_store::DOWNLOAD_BYTES_MAX;
@@ -242,28 +243,19 @@ impl std::io::Write for HashWriter<'_> {
     }
 }
 
-/// Downloads a file in pieces. It gets its name only if it is complete and has its digest.
-pub(super) fn download(client: &Client, url: &str, path: &Path) -> Result<(), Failure> {
+/// Downloads a file in pieces, and checks its digest. `path` does not change until it is published.
+pub(super) fn download(client: &Client, url: &str, path: &Path) -> Result<Draft, Failure> {
     let kind = path.extension().unwrap_or_default().to_string_lossy();
     check_places(&[path], &kind, &[]).map_err(Failure::Usage)?;
-    let part = path.with_added_extension("part");
-    let written = download_to(client, url, &part).and_then(|()| {
-        zkpnet_system::rename(&part, path).map_err(|error| file_failure("write", path, error))
-    });
-    // There is no such file if the first request has failed.
-    written.inspect_err(|_| drop(std::fs::remove_file(&part)))
-}
-
-fn download_to(client: &Client, url: &str, path: &Path) -> Result<(), Failure> {
     let usage = |error| file_failure("write", path, error);
     let read = |offset: usize| client.get_bytes(&format!("{url}?offset={offset}"));
     // A service of an earlier release tells no digest.
     let (mut piece, expected) = read(0)?;
-    let mut file = File::create(path).map_err(usage)?;
+    let mut draft = Draft::new(path, Readers::Anyone).map_err(usage)?;
     let mut progress = Progress::new(&format!("writing {}", path.display()), NOTE_EVERY);
     let (mut offset, mut hash) = (0, Sha256::new());
     loop {
-        file.write_all(&piece).map_err(usage)?;
+        draft.file().write_all(&piece).map_err(usage)?;
         hash.update(&piece);
         offset += piece.len();
         progress.say(format!("writing {}: {}", path.display(), mebibytes(offset as u64)));
@@ -279,6 +271,6 @@ fn download_to(client: &Client, url: &str, path: &Path) -> Result<(), Failure> {
             "{url} has the SHA-256 digest {found}, not {expected}; it was damaged on its way, or \
              the circuit was replaced meanwhile"
         )))),
-        None => Ok(()),
+        None => Ok(draft),
     }
 }

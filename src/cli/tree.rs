@@ -2,7 +2,8 @@
 
 use super::Cli;
 use clap::CommandFactory as _;
-use clap::builder::{StyledStr, Styles};
+use clap::builder::Styles;
+use zkpnet_offline::completion::first_line;
 
 /// The commands in `zkpnet --help`.
 const GROUPS: [(&str, &[&str]); 5] = [
@@ -49,11 +50,6 @@ pub(super) fn built() -> clap::Command {
     let mut root = Cli::command();
     root.build();
     root
-}
-
-pub(super) fn first_line(text: Option<&StyledStr>) -> String {
-    let text = text.map(ToString::to_string).unwrap_or_default();
-    text.lines().next().unwrap_or_default().to_owned()
 }
 
 #[cfg(test)]

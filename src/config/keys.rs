@@ -48,9 +48,19 @@ impl BuiltIn {
 pub(crate) enum Limits {
     Type,
     Between(&'static str, &'static str),
+    /// Any address, which usually has this port.
+    UsualPort(u16),
 }
 
 impl Limits {
+    /// The examples of an address have Raft's port. This gives them that of the key.
+    pub(crate) fn with_own_examples(self, text: &str) -> String {
+        let Limits::UsualPort(port) = self else { return text.to_owned() };
+        ["such as coordinator-1", "brackets: [::1]"].iter().fold(text.to_owned(), |text, before| {
+            text.replace(&format!("{before}:7000"), &format!("{before}:{port}"))
+        })
+    }
+
     fn check<T: Value>(self, value: &T) -> Result<(), Reason> {
         let Limits::Between(low, high) = self else { return Ok(()) };
         let Some(size) = value.magnitude() else { return Ok(()) };
@@ -107,12 +117,18 @@ impl KeySpec {
 pub(crate) fn parse<T: Value>(spec: &KeySpec, raw: &Raw<'_>) -> Result<T, RawFault> {
     match raw {
         Raw::Text(text) => {
-            let value = T::from_text(text).map_err(RawFault::Text)?;
+            let value = T::from_text(text)
+                .map_err(|reason| RawFault::Text(spec.limits.with_own_examples(&reason)))?;
             spec.limits.check(&value).map_err(RawFault::Text)?;
             Ok(value)
         }
         Raw::Node(node) => {
-            let value = T::from_node(node).map_err(RawFault::Node)?;
+            let value = T::from_node(node).map_err(|mut faults| {
+                for fault in &mut faults {
+                    fault.reason = spec.limits.with_own_examples(&fault.reason);
+                }
+                RawFault::Node(faults)
+            })?;
             spec.limits
                 .check(&value)
                 .map_err(|reason| RawFault::Node(vec![NodeFault::new(node, reason)]))?;

@@ -27,7 +27,7 @@ mod yaml;
 pub use error::{ConfigError, ConfigErrors, Notice, Origin};
 pub use layers::nearest;
 pub use quoting::REDACTED;
-pub use render::{commented_defaults, reference_markdown, render_effective};
+pub use render::{commented_defaults, reference_markdown, render_effective, variable_names};
 pub(crate) use role::Roles;
 pub use role::{Role, UnknownRole};
 pub use rules::{check_files, is_mistake};
@@ -152,11 +152,24 @@ pub fn load(request: &LoadRequest) -> Result<Loaded, ConfigErrors> {
     if let Some(path) = &file {
         layers::lay_file(path, &mut layers);
     }
+    // Further errors would judge the defaults, and could advise to turn security off.
+    if layers.errors.iter().any(is_of_whole_file) {
+        return Err(ConfigErrors(layers.errors));
+    }
     layers::lay_variables(&request.env, &mut layers);
     lay_flags(&request.flags, &mut layers);
     let loaded = finish(request.hostname.as_deref(), layers)?;
     let request = file.is_some().then(|| LoadRequest { file, ..request.clone() });
     Ok(Loaded { request, ..loaded })
+}
+
+const CONFIG_FLAG: &str = "--config";
+
+/// Whether the error has kept the file's values from being read.
+fn is_of_whole_file(error: &ConfigError) -> bool {
+    use ConfigError::{Invalid, Malformed, NotUtf8, TooLarge, Unreadable};
+    matches!(error, Unreadable { .. } | TooLarge { .. } | NotUtf8 { .. } | Malformed { .. })
+        || matches!(error, Invalid { key, .. } if key == CONFIG_FLAG)
 }
 
 fn config_file(request: &LoadRequest, layers: &mut Layers) -> Option<PathBuf> {
@@ -167,7 +180,7 @@ fn config_file(request: &LoadRequest, layers: &mut Layers) -> Option<PathBuf> {
     if named.is_empty() {
         let origin = Origin::Variable(layers::CONFIG_VARIABLE.to_owned());
         let reason = "is empty; leave it out to read no file".to_owned();
-        layers.errors.push(ConfigError::Invalid { key: "--config".to_owned(), origin, reason });
+        layers.errors.push(ConfigError::Invalid { key: CONFIG_FLAG.to_owned(), origin, reason });
         return None;
     }
     Some(PathBuf::from(named))

@@ -9,6 +9,7 @@ use super::keys::{BuiltIn, KeySpec, Limits};
 use super::layers::prefixed;
 use super::sections::{SECTIONS, keys};
 use super::{Loaded, Origin, Role};
+use std::collections::BTreeSet;
 use std::fmt::Write;
 
 /// The comments begin at this column, or further right if the value is long.
@@ -75,7 +76,7 @@ fn yaml_text(text: &str) -> String {
 
 const COMMENT_CHARS_MAX: usize = 100;
 
-/// The reference of all keys, in Markdown: meaning, default, limits and variables.
+/// The reference of all keys, in Markdown: meaning, default and limits.
 #[must_use]
 pub fn reference_markdown() -> String {
     let mut text = String::new();
@@ -96,27 +97,17 @@ pub fn reference_markdown() -> String {
         }
         text.push('\n');
     }
-    text.push_str(&variables_table());
+    text.pop();
     text
 }
 
-fn variables_table() -> String {
-    let mut text =
-        String::from("### Variables\n\n| key | variable | prefixed names |\n|---|---|---|\n");
-    for spec in keys() {
-        let mut names: Vec<String> = Vec::new();
-        for role in Role::ALL {
-            if let Some(name) = prefixed(role, spec)
-                && !names.contains(&name)
-            {
-                names.push(name);
-            }
-        }
-        let names: Vec<String> = names.into_iter().map(|name| format!("`{name}`")).collect();
-        let _ =
-            writeln!(text, "| `{}` | `{}` | {} |", spec.path, spec.variable(), names.join(", "));
-    }
-    text
+/// Each key with the names of its variables: the general one, and those that begin with a role.
+#[doc(hidden)]
+pub fn variable_names() -> impl Iterator<Item = (&'static str, BTreeSet<String>)> {
+    keys().map(|spec| {
+        let of_roles = Role::ALL.into_iter().filter_map(|role| prefixed(role, spec));
+        (spec.path, of_roles.chain([spec.variable()]).collect())
+    })
 }
 
 fn one_line(doc: &str) -> String {
@@ -128,7 +119,9 @@ fn value_cell(spec: &KeySpec) -> String {
     let secret = if spec.secret { " (secret)" } else { "" };
     // The text above the tables explains the units of durations and sizes once.
     match spec.limits {
-        Limits::Type => format!("{list}{}{secret}", spec.expected),
+        Limits::Type | Limits::UsualPort(_) => {
+            format!("{list}{}{secret}", spec.limits.with_own_examples(spec.expected))
+        }
         Limits::Between(low, high) => {
             let expected = spec.expected.split(" such as ").next().unwrap_or(spec.expected);
             format!("{list}{expected}{secret}, {low} to {high}")

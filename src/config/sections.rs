@@ -4,7 +4,7 @@
 
 use super::Roles;
 use super::keys::BuiltIn::{Derived, PerRole, Same, Unset};
-use super::keys::Limits::{Between, Type};
+use super::keys::Limits::{Between, Type, UsualPort};
 use super::keys::{KeySpec, Source, section};
 use super::values::{
     Address, BucketEndpoint, BucketUrl, ByteSize, CircuitName, CircuitPrograms, DatabaseHost, Host,
@@ -85,7 +85,7 @@ section! {
     /// Address at which clients and the other coordinators reach this coordinator's HTTP server, as
     /// `host:port`.
     advertise_address: Address = Derived("the host of `raft.advertise_address` with `http.port`"),
-        Type, Roles::CLUSTER;
+        UsualPort(8090), Roles::CLUSTER;
     /// Certificate chain for HTTPS, PEM. If not set, the port serves plain HTTP. The certificate is
     /// reloaded when its files change.
     tls_cert_file: Option<PathBuf> = Unset, Type, Roles::ALL;
@@ -128,7 +128,7 @@ section! {
     /// Address at which workers reach this coordinator, as `host:port`. The other coordinators pass
     /// it on to workers.
     advertise_address: Address = Derived("the host of `raft.advertise_address` with `grpc.port`"),
-        Type, Roles::CLUSTER;
+        UsualPort(9090), Roles::CLUSTER;
 }
 
 section! {
@@ -374,7 +374,8 @@ section! {
     id: Id = Derived("`worker-1` for demo and dev, else the host's name"), Type, Roles::PROVING;
     /// Addresses of the worker ports of one or more coordinators. The worker finds the leader
     /// through them.
-    coordinator_address: Vec<Address> = Same("127.0.0.1:9090"), Type, Roles::REMOTE_WORKER;
+    coordinator_address: Vec<Address> = Same("127.0.0.1:9090"),
+        UsualPort(9090), Roles::REMOTE_WORKER;
     /// Maximum number of tasks that the worker holds, including those being proved. If not set:
     /// twice `prover.slots`, so that the next task is ready when a proof is done.
     capacity: Option<u32> = Unset, Between("1", "1024"), Roles::PROVING;
@@ -401,7 +402,7 @@ section! {
     GatewayConfig = "gateway"
     /// HTTP addresses of one or more coordinators. The gateway discovers the others and finds the
     /// leader.
-    coordinators: Vec<Address> = Same("127.0.0.1:8090"), Type, Roles::GATEWAY_ONLY;
+    coordinators: Vec<Address> = Same("127.0.0.1:8090"), UsualPort(8090), Roles::GATEWAY_ONLY;
     /// CA certificates for the coordinators' HTTPS, PEM. If not set, the gateway connects with
     /// plain HTTP.
     ca_file: Option<PathBuf> = Unset, Type, Roles::GATEWAY_ONLY;
@@ -410,7 +411,7 @@ section! {
 }
 
 section! {
-    /// PostgreSQL, which stores finished tasks and the audit trail. Without `database.host` no
+    /// PostgreSQL, which stores finished tasks and their attempts. Without `database.host` no
     /// database is used, and the ledger keeps them.
     DatabaseConfig = "database"
     /// The server. A folder, such as `/run/postgresql`, begins with `/`, and its socket is used

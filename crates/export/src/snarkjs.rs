@@ -138,6 +138,7 @@ pub fn read_proof(json: &[u8]) -> Result<ProofPoints, ReadError> {
 /// As [`read_proof`].
 pub fn read_proof_on(json: &[u8], curve: Curve) -> Result<ProofPoints, ReadError> {
     let file = File(parse(json, PROOF_BYTES_MAX, parse_json)?);
+    file.expect("pi_a", "the proof")?;
     let curve = file.curve().unwrap_or(curve);
     Ok(ProofPoints {
         curve,
@@ -159,8 +160,10 @@ pub fn read_public(json: &[u8], curve: Curve) -> Result<Vec<[u8; 32]>, ReadError
     if file.get().split(',').nth(SIGNALS_MAX).is_some() {
         return Err(wrong("signals", "has more values than any key takes"));
     }
-    let signals: Option<Vec<&RawValue>> =
-        serde_json::from_str(file.get()).map_err(|_| wrong("signals", "is no list"))?;
+    let signals: Option<Vec<&RawValue>> = serde_json::from_str(file.get()).map_err(|_| {
+        let found = parse_json(json).ok().and_then(|found| swapped(&found));
+        found.map_or(wrong("signals", "is no list"), |found| wrong("the list of signals", found))
+    })?;
     let read = |(index, signal): (usize, &RawValue)| {
         // As a `Value`, a large integer would be rounded.
         let text = integer_digits(signal.get()).or_else(|| serde_json::from_str(signal.get()).ok());
@@ -188,6 +191,7 @@ pub fn integer_digits(json: &str) -> Option<String> {
 /// If the file is too large, no JSON, or a field is missing or wrong.
 pub fn read_verification_key(json: &[u8]) -> Result<KeyPoints, ReadError> {
     let file = File(parse(json, MAX_BYTES, parse_json)?);
+    file.expect("IC", "the key")?;
     let curve = file.curve()?;
     // snarkjs needs affine points for the signals, too. This bounds the inversions for a file.
     let read = |(place, point): (usize, Field<'_>)| match place {
@@ -262,10 +266,25 @@ fn parse<'a, T>(
     read(json).map_err(|error| ReadError::Json(error.to_string()))
 }
 
+/// Names a verifier's file that stands in the place of another.
+fn swapped(found: &Value) -> Option<&'static str> {
+    match found {
+        Value::Array(_) => Some("is a list of public signals: the arguments are swapped"),
+        _ if found.get("pi_a").is_some() => Some("is a proof: the arguments are swapped"),
+        _ => found.get("IC").map(|_| "is a verification key: the arguments are swapped"),
+    }
+}
+
 /// An object with the fields of a proof or key.
 struct File(Value);
 
 impl File {
+    /// Fails if the file lacks the field by which `what` is known, and is one of the other two.
+    fn expect(&self, field: &str, what: &str) -> Result<(), ReadError> {
+        let other = swapped(&self.0).filter(|_| self.0.get(field).is_none());
+        other.map_or(Ok(()), |found| Err(wrong(what, found)))
+    }
+
     /// As in snarkjs, the fields decide what a file is. `protocol` only explains a missing one.
     fn field(&self, name: &str) -> Result<Field<'_>, ReadError> {
         match (self.0.get(name), self.0["protocol"].as_str()) {

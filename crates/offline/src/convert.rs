@@ -4,48 +4,45 @@ use super::ConvertArgs;
 use super::console::{Console, say};
 use super::files::{check_place_for_key, open, open_key};
 use crate::Verdict;
-use crate::output_file::write_large_file;
+use crate::draft::{Draft, Readers};
 use crate::place::Target;
 use crate::test_keys::admit;
-use anyhow::{Context as _, anyhow, ensure};
+use anyhow::{Context as _, anyhow};
 use std::path::Path;
 use zkpnet_circom::ArkworksKey;
 use zkpnet_groth16::circom::{ConvertError, convert_arkworks};
 
 pub(super) fn convert_key(args: &ConvertArgs, console: &Console) -> anyhow::Result<Verdict> {
-    let ConvertArgs { arkzkey, zkey, test_keys } = args;
+    let ConvertArgs { arkzkey, zkey, overwrite, test_keys } = args;
     let mut old = open("zkey", &arkzkey.into(), ArkworksKey::open)?;
     check_place_for_key(&Target::Path(zkey))?;
-    check_replaced(zkey)
-        .with_context(|| format!("cannot write {} unless you remove it first", zkey.display()))?;
+    overwrite.check(zkey, || recorded_ceremony(zkey))?;
     super::instructions::choose(console)?;
+    let failed = || format!("cannot write {}", zkey.display());
     let write = |choice| {
-        write_large_file(&mut Target::Path(zkey), |file| {
-            let converted = console.long_step("converting the key", |progress, stop| {
-                convert_arkworks(old.as_any_file(), file, choice, progress, stop)
-            });
-            converted.map_err(|error| match error {
-                ConvertError::Write(cause) => anyhow!("cannot write {}: {cause}", zkey.display()),
-                other => other.into(),
-            })
+        let mut draft = Draft::new(zkey, Readers::Anyone).with_context(failed)?;
+        let converted = console.long_step("converting the key", |progress, stop| {
+            convert_arkworks(old.as_any_file(), draft.file(), choice, progress, stop)
+        });
+        converted.map(|_| draft).map_err(|error| match error {
+            ConvertError::Write(cause) => anyhow!("{}: {cause}", failed()),
+            other => other.into(),
         })
     };
     let is_forgeable =
         |error: &anyhow::Error| error.downcast_ref().is_some_and(ConvertError::is_forgeable);
     let written = admit("this key", write, is_forgeable, test_keys.choice(), console);
-    written.with_context(|| format!("{} was not converted", arkzkey.display()))?;
+    let mut draft = written.with_context(|| format!("{} was not converted", arkzkey.display()))?;
+    overwrite.check(zkey, || draft.difference())?;
+    draft.publish().with_context(failed)?;
     let trust = "Keys of arkworks record no ceremony, so you must trust whoever made this one.";
     say("INFO", &format!("Wrote {}, with the same verification key. {trust}", zkey.display()));
     Ok(Verdict::Done)
 }
 
 /// The file may be the `.zkey` that the key of arkworks came from. Only that shows the ceremony.
-fn check_replaced(path: &Path) -> anyhow::Result<()> {
-    if !path.metadata().is_ok_and(|file| file.len() > 0) {
-        return Ok(());
-    }
+fn recorded_ceremony(path: &Path) -> anyhow::Result<Option<&'static str>> {
     let mut key = open_key(&path.into())?;
     let has_contributions = key.has_setup_record() && !key.setup_record()?.contributions.is_empty();
-    ensure!(!has_contributions, "it has the record of a ceremony, which the new key would lack");
-    Ok(())
+    Ok(has_contributions.then_some("has the record of a ceremony, which the new key would lack"))
 }

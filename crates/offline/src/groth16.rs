@@ -1,19 +1,20 @@
 //! `zkpnet groth16`: makes and checks proofs.
 
 use super::console::{Console, say};
-use super::wtns::{read_witness, reduce};
+use super::wtns::{read_witness, reduce, remedy};
 use super::zkey::verifier_of;
 use super::{FullProveArgs, LIMITS, ProofFiles, ProveArgs, VerifyArgs};
 use crate::code::Coded;
-use crate::output_file::{Readers, check_places, write_files};
+use crate::draft::Readers;
+use crate::output_file::{check_places, write_files};
 use crate::test_keys::{self, TestKeyOption};
 use crate::typed_file::{read_inputs, read_json, read_public};
 use crate::{Verdict, in_words};
-use anyhow::Context as _;
+use anyhow::{Context as _, anyhow};
 use std::mem::ManuallyDrop;
 use std::path::Path;
 use std::time::Instant;
-use zkpnet_prover::{Circuit, Loader, Proof, Stop, TestKeys};
+use zkpnet_prover::{Circuit, Loader, Proof, ProveError, Stop, TestKeys};
 
 impl ProofFiles {
     fn check(&self, inputs: &[&Path]) -> anyhow::Result<()> {
@@ -85,7 +86,11 @@ fn load(
 }
 
 fn run(prover: &Circuit, inputs: &[u8], console: &Console) -> anyhow::Result<Proof> {
-    let proof = console.step("proving", |log| prover.prove_with(inputs, &Stop::new(), log))?;
+    let proof = console.step("proving", |log| prover.prove_with(inputs, &Stop::new(), log));
+    let proof = proof.map_err(|error| match &error {
+        ProveError::Witness(cause) => anyhow!("{error}{}", remedy(cause)),
+        _ => error.into(),
+    })?;
     let times = proof.times();
     for (name, time) in [
         ("  witness", times.synthesis),

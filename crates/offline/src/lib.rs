@@ -7,9 +7,11 @@
 
 mod ceremony;
 mod code;
+pub mod completion;
 mod console;
 mod contents;
 mod convert;
+pub mod draft;
 mod files;
 #[doc(hidden)]
 pub mod functions;
@@ -258,6 +260,8 @@ struct ConvertArgs {
     /// Where to write the .zkey
     zkey: PathBuf,
     #[command(flatten)]
+    overwrite: draft::Overwrite,
+    #[command(flatten)]
     test_keys: TestKeyOption,
 }
 
@@ -270,6 +274,8 @@ struct PrepareArgs {
     /// The constraints; they make proofs cheaper still, and a service then needs them, too
     #[arg(long, value_name = "FILE")]
     r1cs: Option<PathBuf>,
+    #[command(flatten)]
+    overwrite: draft::Overwrite,
     #[command(flatten)]
     test_keys: TestKeyOption,
 }

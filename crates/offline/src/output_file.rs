@@ -2,23 +2,14 @@
 //! a part of it. A command checks the places before its work, so that wrong arguments destroy
 //! nothing.
 
+use crate::draft::{Draft, Readers, target_of};
 use crate::place::{Target, write_to_memory};
-use crate::system::unnamed;
 use anyhow::{Context as _, bail, ensure};
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, BufWriter, Read as _, Write};
-use std::path::{Path, PathBuf, is_separator};
+use std::path::{Path, is_separator};
 use zkpnet_groth16::circom::steps::Output;
-use zkpnet_system::{FileId, create_private, names_a_stream};
-
-/// Who may read a new file.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Readers {
-    /// The umask decides.
-    Anyone,
-    /// For secrets, such as witnesses.
-    Owner,
-}
+use zkpnet_system::{FileId, names_a_stream};
 
 /// The first bytes and the extensions of binary files. A witness graph begins like a witness.
 const BINARY_KINDS: [(&[u8], &str); 6] = [
@@ -68,12 +59,6 @@ fn is_read_as(path: &Path, input: &Path) -> bool {
     FileId::at(path).is_ok_and(|output| input.is_ok_and(|input| input == output))
 }
 
-/// The one spelling of the file that is written. A symbolic link stays, and its file is replaced.
-fn target_of(path: &Path) -> PathBuf {
-    let new = || Some(fs::canonicalize(path.with_file_name(".")).ok()?.join(path.file_name()?));
-    fs::canonicalize(path).ok().or_else(new).unwrap_or_else(|| path.to_owned())
-}
-
 /// The first bytes of a file, which tell its format.
 fn head_of(path: &Path) -> io::Result<Vec<u8>> {
     let mut head = Vec::new();
@@ -95,7 +80,7 @@ fn check_folder(path: &Path) -> anyhow::Result<()> {
 }
 
 /// Writes files that belong together. None is replaced until all are on the disk.
-pub(super) fn write_files(files: &[(&Path, &[u8])], readers: Readers) -> anyhow::Result<()> {
+pub fn write_files(files: &[(&Path, &[u8])], readers: Readers) -> anyhow::Result<()> {
     let failed = |path: &Path| format!("cannot write {}", path.display());
     let mut drafts = Vec::new();
     for (path, content) in files {
@@ -133,9 +118,9 @@ pub(super) fn write_text(
     if is_stream(path) {
         return fill(&OpenOptions::new().append(true).open(path)?);
     }
-    let draft = Draft::new(path, readers)?;
-    fill(&draft.file)?;
-    Ok(draft.complete().and_then(|()| draft.rename())?)
+    let mut draft = Draft::new(path, readers)?;
+    fill(draft.file())?;
+    Ok(draft.publish()?)
 }
 
 /// As [`check_places`], for [`write_large_file`]. It also tries whether the folder can be written.
@@ -176,56 +161,12 @@ pub(super) fn write_large_file<T>(
     };
     let failed = || format!("cannot write {}", path.display());
     let mut draft = Draft::new(path, Readers::Anyone).with_context(failed)?;
-    let made = write(&mut draft.file)?;
-    draft.complete().and_then(|()| draft.rename()).with_context(failed)?;
+    let made = write(draft.file())?;
+    draft.publish().with_context(failed)?;
     Ok(made)
 }
 
 /// Whether the path is a pipe, a device or an open descriptor. A rename would destroy it.
 fn is_stream(path: &Path) -> bool {
     names_a_stream(path) || fs::metadata(path).is_ok_and(|found| !found.is_file())
-}
-
-/// A file beside its target. Dropping it removes the file, unless it was renamed.
-struct Draft {
-    file: File,
-    /// A file without a name disappears however the process ends.
-    is_named: bool,
-    temporary: PathBuf,
-    target: PathBuf,
-}
-
-impl Draft {
-    fn new(path: &Path, readers: Readers) -> io::Result<Self> {
-        let target = target_of(path);
-        let temporary = target.with_file_name(format!(".zkpnet-{}", uuid::Uuid::new_v4()));
-        let is_private = readers == Readers::Owner;
-        let (file, is_named) = match unnamed::open(&target.with_file_name("."), is_private) {
-            Some(file) => (file, false),
-            None if is_private => (create_private(&temporary)?, true),
-            None => (File::create_new(&temporary)?, true),
-        };
-        Ok(Self { file, is_named, temporary, target })
-    }
-
-    fn write(path: &Path, content: &[u8], readers: Readers) -> io::Result<Self> {
-        let mut draft = Self::new(path, readers)?;
-        draft.file.write_all(content)?;
-        draft.complete().map(|()| draft)
-    }
-
-    fn complete(&self) -> io::Result<()> {
-        self.file.sync_all()?;
-        if self.is_named { Ok(()) } else { unnamed::link(&self.file, &self.temporary) }
-    }
-
-    fn rename(&self) -> io::Result<()> {
-        zkpnet_system::rename(&self.temporary, &self.target)
-    }
-}
-
-impl Drop for Draft {
-    fn drop(&mut self) {
-        let _ = fs::remove_file(&self.temporary);
-    }
 }

@@ -7,7 +7,7 @@ use super::zkey::verifier_of;
 use crate::Verdict;
 use crate::output_file::write_large_file;
 use crate::place::Target;
-use anyhow::{Context as _, anyhow, ensure};
+use anyhow::{Context as _, anyhow};
 use std::io::BufWriter;
 use std::path::Path;
 use zkpnet_circom::{FormatError, Part, Zkey, ZkeyHeader};
@@ -15,12 +15,10 @@ use zkpnet_groth16::circom::prepare;
 use zkpnet_prover::files::{Reader, read_constraints};
 
 pub(super) fn prepare_key(args: &PrepareArgs, console: &Console) -> anyhow::Result<Verdict> {
-    let PrepareArgs { zkey, prepared, r1cs, test_keys } = args;
+    let PrepareArgs { zkey, prepared, r1cs, overwrite, test_keys } = args;
     check_place_for_key(&Target::Path(prepared))?;
     let mut key = open_key(&zkey.into())?;
-    check_replaced(prepared, &mut key).with_context(|| {
-        format!("cannot write {} unless you remove it first", prepared.display())
-    })?;
+    overwrite.check(prepared, || difference(prepared, &mut key))?;
     super::instructions::choose(console)?;
     verifier_of(&zkey.into(), test_keys.choice(), console)?;
     let read = |path: &std::path::PathBuf| {
@@ -41,19 +39,15 @@ pub(super) fn prepare_key(args: &PrepareArgs, console: &Console) -> anyhow::Resu
     Ok(Verdict::Done)
 }
 
-/// The new file may replace the key itself, or what an earlier run prepared for the same circuit.
-/// Any other key may be the only result of a ceremony.
-fn check_replaced(path: &Path, key: &mut Zkey<Reader>) -> anyhow::Result<()> {
-    if !path.metadata().is_ok_and(|file| file.len() > 0) {
-        return Ok(());
-    }
+/// The new file has all of the key. So it may replace that key, prepared or not, and no other.
+fn difference(path: &Path, key: &mut Zkey<Reader>) -> anyhow::Result<Option<&'static str>> {
     let mut old = open_key(&path.into())?;
-    ensure!(is_same_circuit(&mut old, key)?, "it is the key of another circuit");
-    if old.header() != key.header() {
-        ensure!(old.is_prepared(), "it is another key of this circuit");
-        say("WARN", &format!("Replacing {}, which was prepared from another key.", path.display()));
+    if !is_same_circuit(&mut old, key)? {
+        return Ok(Some("is the key of another circuit"));
     }
-    Ok(())
+    let is_same =
+        old.header() == key.header() && old.setup_record().ok() == key.setup_record().ok();
+    Ok((!is_same).then_some("is another key of this circuit"))
 }
 
 fn is_same_circuit(old: &mut Zkey<Reader>, new: &mut Zkey<Reader>) -> Result<bool, FormatError> {

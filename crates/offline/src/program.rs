@@ -2,13 +2,14 @@
 //! package for Node.js.
 
 use crate::code::code_of;
+use crate::completion::{CompleteArgs, CompletionArgs};
 use crate::print::{as_text, exit_with, in_words, print_warning};
 use crate::spelling::{canonical, translate};
 use crate::{
     EXIT_CODES, Groth16Args, IS_SNARKJS, PowersArgs, R1csArgs, USAGE_EXIT_CODE, Verdict, WtnsArgs,
     ZkeyArgs, verdict,
 };
-use clap::Parser as _;
+use clap::{CommandFactory as _, Parser as _};
 use std::ffi::OsString;
 use std::sync::atomic::Ordering::Relaxed;
 use zkpnet_prover::binding::Code;
@@ -22,6 +23,11 @@ enum Command {
     Zkey(ZkeyArgs),
     Powersoftau(PowersArgs),
     R1cs(R1csArgs),
+    /// Print the script that completes commands in a shell
+    Completion(CompletionArgs),
+    /// Print the words that can come next; the scripts of `completion` ask for them
+    #[command(hide = true)]
+    Complete(CompleteArgs),
 }
 
 impl Command {
@@ -36,6 +42,12 @@ impl Command {
             Self::Zkey(args) => args.run(),
             Self::Powersoftau(args) => args.run(),
             Self::R1cs(args) => args.run(),
+            Self::Completion(args) => Ok(args.print().map(|()| Verdict::Done)?),
+            Self::Complete(args) => {
+                let mut root = Self::command();
+                root.build();
+                Ok(args.print(&root, &|_, _| Vec::new()).map(|()| Verdict::Done)?)
+            }
         }
     }
 }

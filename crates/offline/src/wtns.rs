@@ -3,18 +3,21 @@
 use super::console::Console;
 use super::{CalculateArgs, LIMITS};
 use crate::code::Coded;
-use crate::output_file::{Readers, check_places, write_files};
+use crate::draft::Readers;
+use crate::output_file::{check_places, write_files};
 use crate::place::Input;
 use crate::typed_file::{is_witness, read_input, read_inputs};
 use crate::{Verdict, print_warning};
 use anyhow::ensure;
 use std::io::Cursor;
 use zeroize::Zeroizing;
-use zkpnet_circom::{Curve, Witness};
+use zkpnet_circom::{Curve, InputError, Witness};
 use zkpnet_groth16::circom::check_witness;
+use zkpnet_prover::WitnessError;
 use zkpnet_prover::binding::{self, Code};
 use zkpnet_prover::environment::{STRICT_INPUTS, is_set};
 use zkpnet_prover::{calculator::KeylessCalculator, files::read_r1cs};
+use zkpnet_witness::GeneratorError;
 
 /// The bytes of a `.wtns` file.
 pub(super) fn read_witness(file: &Input) -> anyhow::Result<Zeroizing<Vec<u8>>> {
@@ -48,6 +51,17 @@ pub(super) fn reduce(inputs: &mut Vec<u8>, field: Option<Curve>) {
     }
 }
 
+/// What to add to an error. Only a number without quotes is still too large after [`reduce`].
+pub(super) fn remedy(error: &WitnessError) -> &'static str {
+    use WitnessError::{Generator, Inputs};
+    let is_too_large = matches!(
+        error,
+        Inputs(InputError::TooLarge { .. })
+            | Generator(GeneratorError::Inputs(InputError::TooLarge { .. }))
+    );
+    if is_too_large && !is_set(STRICT_INPUTS) { ", or put the number in quotes" } else { "" }
+}
+
 pub(super) fn calculate(args: &CalculateArgs, console: &Console) -> anyhow::Result<Verdict> {
     check_places(&[&args.witness], "wtns", &[&args.wasm, &args.input])?;
     let mut inputs = read_inputs(&args.input, u64::MAX)?;
@@ -57,7 +71,7 @@ pub(super) fn calculate(args: &CalculateArgs, console: &Console) -> anyhow::Resu
             .map_err(|error| Coded::of_file(&error, format!("{failed}: {error}")))?;
         reduce(&mut inputs, calculator.input_field());
         let witness = calculator.witness(&inputs, log);
-        witness.map_err(|error| Coded(Code::FAILED, format!("{failed}: {error}")))
+        witness.map_err(|error| Coded(Code::FAILED, format!("{failed}: {error}{}", remedy(&error))))
     })?;
     let mut bytes = Zeroizing::new(Vec::new());
     witness.write(Cursor::new(&mut *bytes))?;

@@ -282,7 +282,7 @@ fn the_key_of_a_ceremony_and_the_input_are_not_replaced() {
     let folder = Folder::new();
     folder.write("in.arkzkey", &Key::<Bn254>::of("ceremony/bn128.zkey").points_first(Compress::No));
     folder.write("out.zkey", &original);
-    folder.says(1, CONVERT, "it has the record of a ceremony");
+    folder.says(1, CONVERT, "and has the record of a ceremony");
     folder.says(1, "zkey convert in.arkzkey in.arkzkey", "it exists, and is no proving key");
     let swapped = "zkey convert out.zkey in.arkzkey";
     folder.says(1, swapped, "out.zkey is not a key of arkworks, but a proving key (.zkey)");
@@ -313,4 +313,20 @@ fn the_manual_joins_the_chunks_of_a_key() {
     folder.says(0, "zkey export json original.zkey original.json", "");
     folder.says(0, "zkey export json circuit.zkey joined.json", "");
     assert!(folder.read("joined.json") == folder.read("original.json"));
+}
+
+#[test]
+fn another_key_is_replaced_only_with_force() {
+    let folder = Folder::new();
+    let [first, second] = ["ceremony/bn128.zkey", "trust/honest.zkey"]
+        .map(|name| Key::<Bn254>::of(name).points_first(Compress::No));
+    folder.write("in.arkzkey", &first);
+    folder.says(0, CONVERT, "Wrote");
+    folder.says(0, CONVERT, "Wrote");
+    let converted = folder.read("out.zkey");
+    folder.write("in.arkzkey", &second);
+    folder.says(1, CONVERT, "has other contents; --force overwrites it");
+    assert!(folder.read("out.zkey") == converted);
+    folder.says(0, &format!("{CONVERT} --force"), "Wrote");
+    assert!(folder.read("out.zkey") != converted);
 }

@@ -33,6 +33,9 @@ fn it_has_the_commands_and_exit_codes_of_snarkjs_and_no_service() {
         ("r1cs info age/circuit.r1cs", 0, "Constraints"),
         ("powersoftau new bn128 2 pot.ptau", 0, ""),
         ("--help", 0, "Compute and check witnesses"),
+        ("completion bash", 0, "-F _zkpnet-offline zkpnet-offline"),
+        ("complete -- powersoftau new bl", 0, "bls12-381"),
+        ("complete -- zkey verify i", 0, "init"),
         ("dev", 99, "unrecognized subcommand"),
     ] {
         run(Path::new(PROGRAM), line, code, expected);

@@ -18,6 +18,9 @@ pub const KEY_CACHE_MIB: &str = "ZKPNET_KEY_CACHE_MIB";
 pub const GENERATOR_CACHE: &str = "ZKPNET_GENERATOR_CACHE";
 /// Turns that cache off, for commands and libraries.
 pub const NO_CACHE: &str = "ZKPNET_NO_CACHE";
+/// Keeps the commands and the libraries from making machine code, which a signed application on
+/// macOS may not run.
+pub const NO_COMPILE: &str = "ZKPNET_NO_COMPILE";
 /// The variable of the service's setting `prover.instructions`.
 const INSTRUCTIONS: &str = "ZKPNET_PROVER__INSTRUCTIONS";
 /// The variable of the service's setting `arm.neon`.

@@ -11,6 +11,7 @@ use zkpnet_circom::{
 use zkpnet_witness::{CodeCache, Generator, GeneratorError, Limits, is_graph};
 
 use super::description::{Description, Details, Given, WitnessError};
+use super::environment::{NO_COMPILE, is_set};
 use super::files::{
     CircuitPaths, FileRefused, LoadError, Sources, open, open_key, open_r1cs, read_r1cs,
 };
@@ -542,6 +543,7 @@ pub(super) fn load_generator(
         return Ok(WitnessGenerator::BuiltIn(circuit));
     }
     let generator = match crate::environment::rewrites() {
+        _ if is_lazy && is_set(NO_COMPILE) => Generator::interpret(&module, limits),
         Ok(true) if is_lazy => Generator::compile_lazily(&module, limits, cache),
         Ok(true) => Generator::compile_with(&module, limits, cache),
         Ok(false) => Generator::compile_unchanged(&module, limits, cache),

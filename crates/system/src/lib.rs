@@ -56,7 +56,16 @@ pub fn create_private_folders(path: &Path) -> io::Result<()> {
 
 /// Makes the name of a file durable.
 pub fn sync_name(file: &Path) -> io::Result<()> {
-    sync_folder(file.parent().filter(|it| !it.as_os_str().is_empty()).unwrap_or(Path::new(".")))
+    sync_folder(folder_of(file))
+}
+
+/// As [`sync_name`], with the tolerance of [`sync_output`].
+pub fn sync_output_name(file: &Path) -> io::Result<()> {
+    sync_output(&open_for_upkeep(folder_of(file))?)
+}
+
+fn folder_of(file: &Path) -> &Path {
+    file.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
 
 #[cfg(test)]

@@ -93,3 +93,11 @@ fn both_cpu_clocks_advance() {
         assert!(began.elapsed() < Duration::from_secs(60));
     }
 }
+
+#[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: a device that has no flush")]
+fn only_an_output_may_lie_where_nothing_can_be_flushed() {
+    let file = File::open("/dev/null").unwrap();
+    assert!(file.sync_all().is_err());
+    sync_output(&file).unwrap();
+}

@@ -159,6 +159,14 @@ const FROM_CIRCOM_0_5: &str = "it comes from circom 0.5, whose generators cannot
 const OTHER_FIELD: &str = "its field is neither that of bn254 nor that of bls12-381";
 
 impl GeneratorError {
+    fn needs_compiler() -> Self {
+        Self::Limit(
+            "compiling is turned off, and the interpreter gives up on a trap, at a limit, and on \
+             code that circom does not write"
+                .into(),
+        )
+    }
+
     /// Whether another program may be able to run the generator. Released code expects the variant
     /// [`Self::NotCircom`] for these, so constants stand in for variants of their own.
     #[doc(hidden)]
@@ -260,6 +268,15 @@ impl Generator {
         cache: Option<&Arc<CodeCache>>,
     ) -> Result<Generator, GeneratorError> {
         Self::new(wasm, Form::Interpreted, limits, cache)
+    }
+
+    /// Makes no machine code. A run fails wherever the interpreter gives up.
+    ///
+    /// # Errors
+    /// As [`Self::compile`], and if the module has code that circom does not write.
+    #[doc(hidden)]
+    pub fn interpret(wasm: &[u8], limits: Limits) -> Result<Generator, GeneratorError> {
+        Self::new(wasm, Form::OnlyInterpreted, limits, None)
     }
 
     /// As [`Self::compile_with`], without the rewrites that make circom's modules faster. The

@@ -20,6 +20,7 @@ const DEFERRAL: Duration = Duration::from_millis(200);
 pub(crate) struct Runner {
     wasm: Arc<[u8]>,
     cache: Option<Arc<CodeCache>>,
+    may_compile: bool,
     pub(crate) first: Arc<Program>,
     /// The running time that is left before a deferred rewrite.
     deferral: Mutex<Option<Duration>>,
@@ -56,6 +57,7 @@ impl Runner {
         Ok(Self {
             wasm: code.original,
             cache: cache.cloned(),
+            may_compile: code.form != Form::OnlyInterpreted,
             first,
             deferral,
             compiled,
@@ -118,11 +120,15 @@ impl Runner {
     }
 
     pub(crate) fn uncompiled_bytes(&self) -> Option<u64> {
-        self.current().module.is_interpreted().then_some(self.wasm.len() as u64)
+        let is_due = self.may_compile && self.current().module.is_interpreted();
+        is_due.then_some(self.wasm.len() as u64)
     }
 
     /// A failure is not kept, because its cause may be a busy machine.
     fn next_form(&self, last: &Program, limits: Limits) -> Result<Arc<Program>, GeneratorError> {
+        if !self.may_compile {
+            return Err(GeneratorError::needs_compiler());
+        }
         let elapsed = platform::stopwatch();
         let (form, kept) = match last.module.is_interpreted() || !last.is_rewritten() {
             true => (Form::Rewritten, &self.compiled),

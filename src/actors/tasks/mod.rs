@@ -823,7 +823,7 @@ pub enum TaskError {
         "the key of circuit {} is not of the origin that this service demands (keys.require): \
          `zkpnet circuit show` says more; to change the key, add all of its files again with \
          `zkpnet circuit add --replace`, including the .r1cs and a ceremony's .zkey and .ptau; for \
-         a built-in circuit, see docs/keys-and-trust.md",
+         a built-in circuit, see docs/ceremony.md",
         .0.name()
     )]
     KeyNotAccepted(CircuitId),

@@ -122,7 +122,12 @@ pub fn memory() -> Option<Memory> {
     {
         let mut system = sysinfo::System::new();
         system.refresh_memory_specifics(sysinfo::MemoryRefreshKind::nothing().with_ram());
-        let (free_bytes, size_bytes) = (system.available_memory(), system.total_memory());
+        let size_bytes = system.total_memory();
+        // On macOS, sysinfo counts the pages in active use as available.
+        let free_bytes = match cfg!(target_os = "macos") {
+            true => size_bytes.saturating_sub(system.used_memory()),
+            false => system.available_memory(),
+        };
         (size_bytes > 0).then_some(Memory { free_bytes, size_bytes })
     }
 }

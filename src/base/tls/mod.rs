@@ -59,12 +59,13 @@ pub fn random_secret() -> std::io::Result<Zeroizing<String>> {
 /// replaced completely.
 pub fn write_private(path: &Path, bytes: &[u8]) -> io::Result<()> {
     path.parent().map_or(Ok(()), fs::create_dir_all)?;
-    let temporary = path.with_added_extension("new");
+    // No file of the user has this name.
+    let temporary = path.with_added_extension("zkpnet-new");
     let mut file = zkpnet_system::recreate_private(&temporary)?;
     file.write_all(bytes)?;
-    file.sync_all()?;
+    zkpnet_system::sync_output(&file)?;
     zkpnet_system::rename(&temporary, path)?;
-    zkpnet_system::sync_name(path)
+    zkpnet_system::sync_output_name(path)
 }
 
 #[cfg(test)]
@@ -80,13 +81,15 @@ mod file_tests {
     #[test]
     fn a_left_over_file_does_not_give_its_mode_to_the_secret() {
         let folder = tempfile::tempdir().unwrap();
-        let (path, left_over) = (folder.path().join("secret"), folder.path().join("secret.new"));
+        let [path, left_over, next] =
+            ["secret", "secret.zkpnet-new", "secret.new"].map(|name| folder.path().join(name));
+        fs::write(&next, "the user's next secret").unwrap();
         fs::write(&left_over, "an earlier attempt").unwrap();
         set_mode(&left_over, 0o644);
         write_private(&path, b"new").unwrap();
         assert!(zkpnet_system::access(&File::open(&path).unwrap()).unwrap().is_private);
         assert_eq!(fs::read(&path).unwrap(), b"new");
-        assert!(!left_over.exists());
+        assert!(!left_over.exists() && next.exists());
     }
 
     #[test]

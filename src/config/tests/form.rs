@@ -132,16 +132,16 @@ fn unknown_keys_are_refused_with_the_nearest_known_one() {
 }
 
 #[test]
-fn a_file_that_cannot_be_read_is_one_error_beside_the_others() {
+fn a_file_that_cannot_be_read_gives_that_error_alone() {
     let dir = tempfile::tempdir().unwrap();
-    let mut request = LoadRequest::new(Role::Dev);
+    std::fs::write(dir.path().join("tab.yaml"), "cluster:\n\ttoken_file: token\n").unwrap();
+    let mut request = LoadRequest::new(Role::Coordinator);
     request.env = environment(&[("ZKPNET_HTTP__PORT", "x")]);
-    request.file = Some(dir.path().join("absent.yaml"));
-    let messages = errors(load(&request));
-    assert_eq!(messages.len(), 2, "{messages:?}");
-    assert!(messages[0].contains("absent.yaml"), "{messages:?}");
-    request.file = Some(dir.path().to_owned());
-    assert_eq!(errors(load(&request)).len(), 2);
+    for name in ["absent.yaml", "tab.yaml", ""] {
+        request.file = Some(dir.path().join(name));
+        let message = only_error(load(&request));
+        assert!(message.contains(name) && !message.contains("insecure"), "{message}");
+    }
 }
 
 #[test]

@@ -365,3 +365,23 @@ fn a_collectors_url_has_a_host_and_no_secret() {
     let message = only_error(read("http://me:hunter2@collector"));
     assert!(!message.contains("hunter2"), "{message}");
 }
+
+#[test]
+fn the_example_of_an_address_has_the_port_of_its_key() {
+    for (section, key, port) in [
+        ("worker", "coordinator_address", 9090),
+        ("gateway", "coordinators", 8090),
+        ("http", "advertise_address", 8090),
+        ("grpc", "advertise_address", 9090),
+        ("raft", "advertise_address", 7000),
+    ] {
+        let variable = format!("ZKPNET_{section}__{key}").to_uppercase();
+        for (wrong, example) in [("10.0.0.1", "coordinator-1"), ("fe80::1:80", "[::1]")] {
+            let in_file = load_yaml(Role::Dev, &format!("{section}: {{{key}: '{wrong}'}}"));
+            for said in [in_file, load_env(Role::Dev, &[(&variable, wrong)])].map(only_error) {
+                assert!(said.contains(&format!("{example}:{port}")), "{said}");
+                assert_eq!(said.contains(":7000"), port == 7000, "{said}");
+            }
+        }
+    }
+}

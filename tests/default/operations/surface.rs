@@ -33,7 +33,7 @@ impl Surface {
         program.build();
         surface.add_command("command zkpnet", &program);
         surface.add_routes(&serde_json::from_str(&read("tests/default/api/openapi.json")).unwrap());
-        surface.add_settings(&read("docs/configuration.md"));
+        surface.add_settings();
         surface.add_metrics(&read("docs/metrics.md"));
         surface.add_variables();
         surface.add_clients();
@@ -135,9 +135,9 @@ impl Surface {
     }
 
     /// The last table has each setting with all of its variables.
-    fn add_settings(&mut self, page: &str) {
-        for row in rows(page.split_once("\n### Variables\n").unwrap().1) {
-            self.names(&format!("setting {}", row[0])).extend(row[1..].iter().cloned());
+    fn add_settings(&mut self) {
+        for (key, variables) in zkpnet_config::variable_names() {
+            self.names(&format!("setting {key}")).extend(variables);
         }
     }
 
@@ -295,12 +295,6 @@ fn entries(object: &Value) -> impl Iterator<Item = (&String, &Value)> {
 
 fn items(array: &Value) -> impl Iterator<Item = &Value> {
     array.as_array().into_iter().flatten()
-}
-
-/// The words in backticks, for each row of the page's tables.
-fn rows(page: &str) -> impl Iterator<Item = Vec<String>> {
-    let rows = page.lines().filter(|line| line.starts_with("| `"));
-    rows.map(|row| quoted(row).map(str::to_owned).collect())
 }
 
 fn quoted(text: &str) -> impl Iterator<Item = &str> {

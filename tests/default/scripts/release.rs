@@ -53,9 +53,9 @@ fn every_file_with_the_version_has_the_same() {
         ("config/helm/Chart.yaml", format!("version: {VERSION}\nappVersion: \"{VERSION}\"")),
         ("CHANGELOG.md", format!("\n## [{VERSION}]")),
         ("docs/kubernetes.md", format!("zkpnet-chart-{VERSION}.tgz")),
-        ("docs/libraries.md", format!("zkpnet-c-{VERSION}-linux.tar.gz")),
+        ("docs/install.md", format!("zkpnet-c-{VERSION}-linux.tar.gz")),
         ("docs/node-install.md", format!("zkpnet-snarkjs-{VERSION}.tgz")),
-        ("docs/offline.md", format!("zkpnet-offline-{VERSION}-linux.tar.gz")),
+        ("docs/install.md", format!("zkpnet-offline-{VERSION}-linux.tar.gz")),
         ("benches/cores/Cargo.lock", locked("zkpnet-groth16")),
     ];
     files.retain(|(file, text)| !read(file).contains(text));

@@ -101,11 +101,11 @@ fn the_objects_fit_shared_namespaces_openshift_istio_argo_cd_and_traefik() {
 
 fn assert_only_database_settings_are_imported(container: &Value) {
     assert!(!container["envFrom"].to_string().contains("database"));
-    let reference = fs::read_to_string(repository().join("docs/configuration.md")).unwrap();
-    let rows = reference.lines().filter(|line| line.starts_with("| `database."));
-    let mut expected: Vec<&str> = rows.flat_map(|row| row.split('`').skip(3).step_by(2)).collect();
+    let keys = zkpnet_config::variable_names().filter(|(key, _)| key.starts_with("database."));
+    let mut expected: Vec<String> = keys.flat_map(|(_, variables)| variables).collect();
     // The values set these two.
-    expected.retain(|it| !["COORDINATOR_DATABASE_PASSWORD", "ZKPNET_DATABASE__PORT"].contains(it));
+    let own = ["COORDINATOR_DATABASE_PASSWORD", "ZKPNET_DATABASE__PORT"];
+    expected.retain(|name| !own.contains(&name.as_str()));
     expected.sort_unstable();
     let expected = expected.into_iter().map(|name| {
         let key = json!({"name": "database", "key": name, "optional": true});

@@ -6,6 +6,7 @@ pub(super) mod keys;
 pub(super) mod powers;
 
 use crate::test_keys::TestKeyOption;
+use clap::builder::{PossibleValue, TypedValueParser};
 use std::path::PathBuf;
 use zkpnet_circom::Curve;
 
@@ -36,8 +37,8 @@ pub(super) enum PrepareCommand {
 
 #[derive(Debug, clap::Args)]
 pub(super) struct NewArgs {
-    /// bn128 (also bn254) or bls12-381
-    #[arg(value_parser = curve)]
+    /// The curve; bn128 is also called bn254
+    #[arg(value_parser = CurveParser)]
     curve: Curve,
     /// The file serves circuits with fewer than 2^POWER constraints; `r1cs info` tells it
     #[arg(value_parser = clap::value_parser!(u32).range(1..=i64::from(zkpnet_circom::POWER_MAX)))]
@@ -159,6 +160,27 @@ pub(super) struct InfoArgs {
     /// The constraints
     #[arg(default_value = "circuit.r1cs")]
     pub(super) r1cs: PathBuf,
+}
+
+/// Takes every spelling of a curve, and offers the usual ones for completion.
+#[derive(Clone)]
+struct CurveParser;
+
+impl TypedValueParser for CurveParser {
+    type Value = Curve;
+
+    fn parse_ref(
+        &self,
+        command: &clap::Command,
+        argument: Option<&clap::Arg>,
+        value: &std::ffi::OsStr,
+    ) -> Result<Curve, clap::Error> {
+        curve.parse_ref(command, argument, value)
+    }
+
+    fn possible_values(&self) -> Option<Box<dyn Iterator<Item = PossibleValue> + '_>> {
+        Some(Box::new(["bn128", "bls12-381"].into_iter().map(PossibleValue::new)))
+    }
 }
 
 /// snarkjs ignores case and punctuation in these names.

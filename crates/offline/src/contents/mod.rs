@@ -8,7 +8,8 @@ mod numbers;
 mod powers;
 
 use crate::console::Console;
-use crate::output_file::{Readers, check_places, write_text};
+use crate::draft::Readers;
+use crate::output_file::{check_places, write_text};
 use crate::place::{Input, Target};
 use crate::wtns::read_values;
 use anyhow::Context as _;

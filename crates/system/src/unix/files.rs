@@ -87,3 +87,20 @@ pub fn drop_cached_pages(_file: &File) -> io::Result<()> {
     rustix::fs::fadvise(_file, 0, None, rustix::fs::Advice::DontNeed)?;
     Ok(())
 }
+
+/// Flushes a command's output as far as its file system can. A share on macOS refuses
+/// `F_FULLFSYNC`, and some file systems have no flush at all. A node's data needs `sync_all`.
+pub fn sync_output(file: &File) -> io::Result<()> {
+    use rustix::io::Errno;
+    let is_lacking = |error: &io::Error| {
+        let kinds = [Errno::NOTSUP, Errno::OPNOTSUPP, Errno::INVAL];
+        Errno::from_io_error(error).is_some_and(|kind| kinds.contains(&kind))
+    };
+    match file.sync_all() {
+        Err(error) if is_lacking(&error) => match rustix::fs::fsync(file).map_err(Into::into) {
+            Err(error) if is_lacking(&error) => Ok(()),
+            plain => plain,
+        },
+        full => full,
+    }
+}

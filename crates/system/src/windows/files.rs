@@ -43,8 +43,12 @@ pub fn open_for_upkeep(path: &Path) -> io::Result<File> {
 }
 
 pub fn sync_folder(path: &Path) -> io::Result<()> {
-    match open_for_upkeep(path)?.sync_all() {
-        // NTFS flushes a folder, but a network share does not.
+    // NTFS flushes a folder, but a network share does not.
+    sync_output(&open_for_upkeep(path)?)
+}
+
+pub fn sync_output(file: &File) -> io::Result<()> {
+    match file.sync_all() {
         Err(error) if is_among(&error, &[ERROR_INVALID_FUNCTION, ERROR_NOT_SUPPORTED]) => Ok(()),
         synced => synced,
     }

@@ -98,6 +98,8 @@ pub(crate) enum Form {
     Interpreted,
     Rewritten,
     Unchanged,
+    /// No other form follows, because the process may not run generated code.
+    OnlyInterpreted,
 }
 
 impl Code {

@@ -61,12 +61,25 @@ fn a_script_runs_again_over_its_outputs() {
 }
 
 #[test]
-fn a_download_replaces_only_a_file_of_its_kind() {
+fn a_download_replaces_only_a_file_of_its_kind_and_only_with_force() {
     let (folder, data) = (Folder::with_circuit("bn128"), tempfile::tempdir().unwrap());
     let node = DevNode::start(data.path(), &[]);
     let export = format!("circuit export range --server {}", node.client.address());
     folder.ends(0, &export);
     folder.ends(0, &export);
+    let names = folder.text("range.sym");
+    std::fs::remove_file(folder.path("range.r1cs")).unwrap();
+    folder.write("range.sym", "the user's own");
+    folder.says(2, &export, "range.sym: it exists, and has other contents; --force overwrites it");
+    assert!(folder.text("range.sym") == "the user's own" && !folder.path("range.r1cs").exists());
+    let export = format!("{export} --force");
+    folder.ends(0, &export);
+    assert_eq!(folder.text("range.sym"), names);
+    let server = node.client.address();
+    assert_eq!(
+        folder.ends(0, &format!("complete -- task prove --server {server} ran")),
+        "range\t\n"
+    );
     folder.copy(&folder.path("circuit_final.zkey"), "range.r1cs");
     folder.says(2, &export, "it exists, and is a .zkey file");
 }
@@ -99,5 +112,42 @@ fn control_characters_in_names_are_escaped() {
             &command.arg(NAME).env("CLICOLOR_FORCE", "1").bounded_output().unwrap(),
         );
         assert!(is_text(&said) && said.contains("unexpected argument"), "{said:?}");
+    }
+}
+
+#[test]
+fn swapped_files_of_a_verifier_are_named() {
+    let folder = Folder::with_circuit("bn128");
+    folder.ends(0, "g16f");
+    folder.ends(0, "zkev circuit_final.zkey key.json");
+    for (files, found) in [
+        ("key.json proof.json public.json", "is a proof"),
+        ("key.json public.json key.json", "is a verification key"),
+        ("proof.json public.json key.json", "is a proof"),
+        ("public.json key.json proof.json", "is a list of public signals"),
+    ] {
+        for command in ["groth16 verify", "proof verify"] {
+            let output = folder.run(&format!("{command} {files}"));
+            let said = said(&output);
+            let is_named = said.contains(&format!("{found}: the arguments are swapped"));
+            assert!(is_named && !output.status.success(), "{command} {files}: {said}");
+        }
+    }
+    folder.says(1, "zkesc proof.json public.json", "the arguments are swapped");
+}
+
+#[test]
+fn the_errors_for_an_unquoted_number_and_for_a_generator_that_needs_a_compiler_name_the_cause() {
+    let folder = Folder::with_circuit("bn128");
+    let mut forbidden = folder.command("wc");
+    let output = forbidden.env("ZKPNET_NO_COMPILE", "1").bounded_output().unwrap();
+    assert!(said_with(1, &output).contains("compiling is turned off"));
+    let inputs = format!(
+        r#"{{"birth": [2004, 2, 29], "today": 1, "years": 1, "salt": {}}}"#,
+        "9".repeat(78)
+    );
+    folder.write("input.json", inputs);
+    for command in ["wc", "g16f"] {
+        folder.says(1, command, "or put the number in quotes");
     }
 }

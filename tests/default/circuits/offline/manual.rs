@@ -9,7 +9,8 @@ use std::process::Command;
 use zkpnet_test_support::{said_with, succeeded, without_settings, zkpnet};
 
 const QUICK_START: &str = include_str!("../../../../docs/quickstart.md");
-const KEYS_AND_TRUST: &str = include_str!("../../../../docs/keys-and-trust.md");
+const README: &str = include_str!("../../../../README.md");
+const CEREMONY: &str = include_str!("../../../../docs/ceremony.md");
 
 /// The tests' program is not installed, and their nodes do not have port 8080.
 const PROGRAMS: &str = r#"
@@ -50,7 +51,8 @@ fn the_quick_start_leads_from_source_to_a_proof_and_on_to_a_ceremony_with_circom
         assert_eq!(task["snarkjs"]["publicSignals"], json!(["33"]), "{task}");
     }
 
-    let said = run(&node, &here, &blocks(KEYS_AND_TRUST, "Run a ceremony for your circuit"));
+    let steps = ["Get a", "Make the", "Verify both", "Add the"].map(|step| blocks(CEREMONY, step));
+    let said = run(&node, &here, &steps.concat());
     assert!(said.contains("Powers of Tau Ok!") && said.contains("contribution #2 Ben"), "{said}");
     proves_for_the_exported_key(&node.client, &folder, "factors", Tool::Zkpnet);
     folder.write("wrong.json", r#"{"a": 3, "b": 12, "product": 33}"#);
@@ -59,20 +61,34 @@ fn the_quick_start_leads_from_source_to_a_proof_and_on_to_a_ceremony_with_circom
 
 #[test]
 #[cfg_attr(windows, ignore = "needs Unix: sh")]
-fn the_quick_start_proves_the_compiled_circuit_of_a_checkout() {
+fn the_readme_and_the_quick_start_lead_in_sequence_to_the_files_of_a_proof() {
     let (home, data) = (Folder::new(), tempfile::tempdir().unwrap());
     let node = DevNode::start(data.path(), &[]);
     let checkout = Path::new(env!("CARGO_MANIFEST_DIR"));
-    // The page copies the example to the home folder.
+    // The pages copy the example to the home folder.
     let set_home = format!("export HOME='{}'\n", home.path("").display());
-    let mut first_proof = vec![set_home.as_str()];
-    first_proof.extend(blocks(QUICK_START, "Make a first proof"));
-    let said = run(&node, checkout, &first_proof);
-    assert!(said.contains("OK!") && QUICK_START.contains(said.trim()), "{said}");
+    let in_checkout = |page, headings: &[&str]| {
+        let mut all = vec![set_home.as_str()];
+        all.extend(headings.iter().flat_map(|heading| blocks(page, heading)));
+        // The test has its own binary, and its own service.
+        all.retain(|block| !block.starts_with("cargo install") && !block.starts_with("zkpnet dev"));
+        run(&node, checkout, &all)
+    };
+    let exported = || {
+        let [proof, public] = ["proof", "public"].map(|name| format!("exported/{name}.json"));
+        let example = |name: &str| home.json(&format!("zkpnet-example/{name}"));
+        assert_eq!(example(&public), example("public.json"));
+        example(&proof)
+    };
+    assert!(in_checkout(README, &["A first proof"]).ends_with("OK!\n"));
+    let first = exported();
 
-    let example = home.path("zkpnet-example");
-    let said = run(&node, &example, &blocks(QUICK_START, "Get a proof from the service"));
-    assert!(said.contains("key imported") && said.contains("completed"), "{said}");
+    let said = in_checkout(QUICK_START, &["Make a first proof"]);
+    assert!(said.contains("OK!") && QUICK_START.contains(said.trim()), "{said}");
+    let service = ["Start the service", "Get a proof from the service"];
+    let said = in_checkout(QUICK_START, &["Make a first proof", service[0], service[1]]);
+    assert!(said.contains("key imported") && said.ends_with("OK!\n"), "{said}");
+    assert_ne!(exported(), first);
 }
 
 #[test]
@@ -85,11 +101,11 @@ fn the_ceremonies_for_built_in_circuits_lead_to_the_origin_ceremony() {
     let refusal = said_with(1, &prove(&node.client, "range", &folder.path("input.json")));
     assert!(refusal.contains("409"), "{refusal}");
 
-    let mut first_phase = blocks(KEYS_AND_TRUST, "Run a ceremony for your circuit");
-    first_phase.retain(|block| block.starts_with("zkpnet powersoftau new"));
-    run(&node, &here, &first_phase);
+    // These circuits are on BLS12-381, which the page tells in words.
+    let first_phase = blocks(CEREMONY, "Get a").concat().replace("new bn128", "new bls12-381");
+    run(&node, &here, &[&first_phase]);
     folder.says(0, "powersoftau verify pot.ptau", "Powers of Tau Ok!");
-    run(&node, &here, &blocks(KEYS_AND_TRUST, "Run a ceremony for a built-in circuit"));
+    run(&node, &here, &blocks(CEREMONY, "Built-in circuits"));
     folder.ends(0, "zkey export verificationkey range.zkey verification_key.json");
     proves_for_the_exported_key(&node.client, &folder, "range", Tool::Zkpnet);
     let leaf = json!({"leaf_halves": [0, 4660], "index": 0, "depth": 0, "path": [0, 0, 0, 0]});

@@ -50,12 +50,12 @@ fn mistakes_are_named_and_change_no_file() {
 
 #[test]
 #[ignore = "is slow"]
-fn a_prepared_key_replaces_that_of_an_earlier_run_and_no_other_key() {
+fn a_prepared_key_replaces_another_key_only_with_force() {
     let folder = with_powers();
     let build = |circuit: &str, ptau: &str| {
         folder.ends(0, &format!("g16s {circuit}.r1cs {ptau} {circuit}.zkey"));
         folder.ends(0, &format!("zkc {circuit}.zkey {circuit}.zkey"));
-        folder.ends(0, &format!("zkey prepare {circuit}.zkey {circuit}-prepared.zkey"));
+        folder.ends(0, &format!("zkey prepare {circuit}.zkey {circuit}-prepared.zkey --force"));
     };
     for line in ["ptn bn128 4 own.ptau", "ptc own.ptau own.ptau", "pt2 own.ptau own.ptau"] {
         folder.ends(0, line);
@@ -81,6 +81,8 @@ fn a_prepared_key_replaces_that_of_an_earlier_run_and_no_other_key() {
         folder.says(1, &format!("zkey prepare circuit.zkey {other}"), "key of another circuit");
     }
     folder.says(1, "zkey prepare circuit.zkey later.zkey", "another key of this circuit");
+    folder.says(1, "zkey prepare later.zkey circuit-prepared.zkey", "--force overwrites it");
+    folder.ends(0, "zkey prepare circuit.zkey circuit-prepared.zkey");
     assert!(files_in(&folder) == before);
 }
 

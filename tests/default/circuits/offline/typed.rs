@@ -149,7 +149,8 @@ fn client_commands_take_typed_files_and_show_what_people_need() {
     };
     assert!(run(2, "tenant list", "empty.token").contains("the token file is empty"));
     assert_eq!(run(0, "tenant list", "u16.token"), run(0, "tenant list", "bom.token"));
-    let run = |line: &str| run(0, line, "bom.token");
+    let run_with = run;
+    let run = |line: &str| run_with(0, line, "bom.token");
 
     let zkey = age_check("bn128", "circuit.zkey");
     for (name, key) in [("age-check", Some(zkey.as_path())), ("dev-key", None)] {
@@ -175,8 +176,17 @@ fn client_commands_take_typed_files_and_show_what_people_need() {
     assert_eq!(found["public_signals"], json_in(&folder.path("new/folder/public.json")));
 
     let dev = id_in(&run("task prove dev-key bom-input.json --wait 120s"));
+    // A key from snarkjs has another layout, and stays as it is.
+    let trusted = std::fs::read_to_string(age_check("bn128", "verification_key.json")).unwrap();
+    folder.write("new/folder/verification_key.json", &trusted);
+    run(&format!("proof export {task} --to new/folder"));
+    let proof = folder.text("new/folder/proof.json");
+    let said = run_with(2, &format!("proof export {dev} --to new/folder"), "bom.token");
+    assert!(said.contains("verification_key.json: it exists, and has other contents"), "{said}");
+    assert_eq!(folder.text("new/folder/verification_key.json"), trusted);
+    assert_eq!(folder.text("new/folder/proof.json"), proof);
     for (task, is_dev) in [(task, false), (dev, true)] {
-        let said = run(&format!("proof export {task} --format evm"));
+        let said = run(&format!("proof export {task} --format evm --force"));
         assert_eq!(said.contains("forge"), is_dev, "{said}");
         assert_eq!(folder.text("Verifier.sol").contains("forge"), is_dev);
     }

@@ -56,6 +56,13 @@ pub(super) fn load(
     if let Some(module) = entry.as_ref().and_then(|(cache, name)| cache.load(&engine, *name)) {
         return Compiled::boxed(module);
     }
+    if code.form == Form::OnlyInterpreted {
+        code.check()?;
+        let valid = Module::validate(&strict, &code.original);
+        valid.map_err(|error| GeneratorError::NotCircom(brief(&error)))?;
+        let module = Interpreted::for_ever(&code.original, &engine);
+        return Ok(Box::new(module.ok_or_else(GeneratorError::needs_compiler)?));
+    }
     let is_valid = || code.check().is_ok() && Module::validate(&strict, &code.original).is_ok();
     if code.form == Form::Interpreted
         && let Some(module) = Interpreted::new(&code.original, &engine, entry.as_ref(), is_valid)

@@ -32,8 +32,8 @@ const KEPT_STACK: usize = 32 << 10;
 pub(super) struct Interpreted {
     script: Script,
     engine: Engine,
-    /// The estimated time of a compilation, in steps.
-    compilation: u64,
+    /// The estimated time of a compilation, in steps. `None` if there will be none.
+    compilation: Option<u64>,
     runs: AtomicU64,
     entry: Option<(Arc<CodeCache>, Name)>,
 }
@@ -55,7 +55,20 @@ impl Interpreted {
         if compilation <= AFFORDABLE_PER_WIRE * u64::from(script.wires()?) {
             return None;
         }
+        let compilation = Some(compilation);
         Some(Self { script, engine: engine.clone(), compilation, runs, entry: entry.cloned() })
+    }
+
+    /// For a valid module that is never compiled. `None` if it has code that circom does not write.
+    pub(super) fn for_ever(wasm: &Arc<[u8]>, engine: &Engine) -> Option<Self> {
+        let script = std::panic::catch_unwind(|| Script::new(wasm)).ok()??;
+        Some(Self {
+            script,
+            engine: engine.clone(),
+            compilation: None,
+            runs: 0.into(),
+            entry: None,
+        })
     }
 
     fn count_run(&self) {
@@ -103,7 +116,8 @@ impl Module for Interpreted {
             let memory = Memory::new(&mut store, MemoryType::new(pages as u32, None));
             let room = memory.map_err(|error| failed(&error))?.data_mut(&mut store);
             pages::prefer_huge(&mut room[..len]);
-            let share = self.compilation / (self.runs.load(Ordering::Relaxed) + 1).max(RUNS_MIN);
+            let runs = (self.runs.load(Ordering::Relaxed) + 1).max(RUNS_MIN);
+            let share = self.compilation.map_or(u64::MAX, |steps| steps / runs);
             let mut machine =
                 WipeOnDrop(Machine::new(&self.script, room, runtime, share, deadline));
             work(&mut machine.0);

@@ -176,6 +176,11 @@ fn a_generator_is_compiled_after_some_runs_also_if_each_has_its_own_process() {
     };
     let slow = Generator::compile_lazily(&with_idle_loop(2_000_000), limits, None).unwrap();
     assert!(slow.uncompiled_bytes().is_some() && compiles(&slow));
+    let never = Generator::interpret(&with_idle_loop(2_000_000), limits).unwrap();
+    assert_eq!(never.witness_of(INPUTS, None, None).unwrap(), expected);
+    let trapping = Generator::interpret(&with_prologue(|code| _ = code.unreachable()), limits);
+    let refusal = trapping.and_then(|generator| generator.witness_of(INPUTS, None, None));
+    assert_eq!(refusal.unwrap_err(), crate::GeneratorError::needs_compiler());
     let kept = Generator::compile_lazily(&wasm, limits, None).unwrap();
     let runs = (0..50).position(|_| compiles(&kept));
     assert!(runs > Some(1), "{runs:?}");

@@ -1,0 +1,176 @@
+//! `zkpnet circuit export` and `zkpnet proof export`: write what a service has to a folder.
+
+use super::client::{CallError, EXCHANGE_TIMEOUT, circuit_path, percent_encode};
+use super::submission::whole_id;
+use super::transfer::download;
+use super::{Failure, ServiceArgs, Verdict, print_line, print_warning, printable};
+use anyhow::{Context as _, anyhow};
+use serde_json::Value;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+use zkpnet_export::snarkjs::read_verification_key;
+use zkpnet_http::types::ExportResponse;
+use zkpnet_offline::draft::{Draft, OTHER_CONTENTS, Overwrite, Readers};
+use zkpnet_offline::output_file::{check_places, write_files};
+use zkpnet_offline::typed_file::{decode, read_bytes};
+
+/// No key or contract that a service exports is larger.
+const KEY_BYTES_MAX: u64 = 1 << 28;
+
+/// Arguments of `zkpnet circuit export`.
+#[derive(Debug, clap::Args)]
+pub(super) struct ExportFilesArgs {
+    /// The circuit's name
+    circuit: String,
+    /// The folder for the files
+    #[arg(long, value_name = "FOLDER", default_value = ".")]
+    to: PathBuf,
+    /// Also write the key, which can have gigabytes
+    #[arg(long)]
+    key: bool,
+    #[command(flatten)]
+    overwrite: Overwrite,
+    #[command(flatten)]
+    service: ServiceArgs,
+}
+
+/// Arguments of `zkpnet proof export`.
+#[derive(Debug, clap::Args)]
+pub(super) struct ExportArgs {
+    /// The task's id or short id
+    task: String,
+    /// The program that will check the proof
+    #[arg(long, value_enum, default_value_t = Program::Snarkjs)]
+    format: Program,
+    /// The folder for the files
+    #[arg(long, value_name = "FOLDER", default_value = ".")]
+    to: PathBuf,
+    #[command(flatten)]
+    overwrite: Overwrite,
+    #[command(flatten)]
+    service: ServiceArgs,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+enum Program {
+    /// proof.json, public.json and verification_key.json
+    Snarkjs,
+    /// Compressed canonical bytes
+    Arkworks,
+    /// The raw binary form
+    Gnark,
+    /// A Solidity contract, and a call of it
+    Evm,
+    /// A contract with snarkjs' interface, and the arguments for it or for one that snarkjs made
+    EvmSnarkjs,
+    /// The key for the constructor of a general contract, and a call of that
+    EvmGeneral,
+}
+
+pub(super) fn export_files(args: &ExportFilesArgs) -> Result<Verdict, Failure> {
+    let client = args.service.client()?;
+    // An unknown circuit is an error, and a missing file is not.
+    client.get(&circuit_path(&args.circuit), Duration::ZERO)?;
+    create_folder(&args.to).map_err(Failure::Usage)?;
+    let mut drafts = Vec::new();
+    for kind in ["r1cs", "sym", "wasm", "zkey"].into_iter().take(if args.key { 4 } else { 3 }) {
+        let path = args.to.join(format!("{}.{kind}", args.circuit.replace(':', "-")));
+        let url = format!("{}/files/{kind}", circuit_path(&args.circuit));
+        match download(&client, &url, &path) {
+            // Not every circuit has every file.
+            Err(Failure::Call(CallError::Problem { status: 404, .. })) => {}
+            outcome => {
+                let mut draft = outcome?;
+                args.overwrite.check(&path, || draft.difference()).map_err(Failure::Usage)?;
+                drafts.push((path, draft));
+            }
+        }
+    }
+    // Only now, because the files of two circuits must not mix.
+    let publish = |(path, draft): (PathBuf, Draft)| {
+        draft.publish().with_context(|| format!("cannot write {}", path.display()))?;
+        Ok(path.display().to_string())
+    };
+    let written: anyhow::Result<Vec<String>> = drafts.into_iter().map(publish).collect();
+    print_line(&written.map_err(Failure::Usage)?.join("\n"))?;
+    Ok(Verdict::Done)
+}
+
+impl Program {
+    /// The API's format, and the files for the proof, the public signals and the key.
+    const fn format_and_files(self) -> (&'static str, [&'static str; 3]) {
+        const BINARY: [&str; 3] = ["proof.bin", "public.bin", "verifying_key.bin"];
+        match self {
+            Self::Snarkjs => ("snarkjs", ["proof.json", "public.json", "verification_key.json"]),
+            Self::Arkworks => ("arkworks", BINARY),
+            Self::Gnark => ("gnark", BINARY),
+            Self::Evm => ("evm", ["calldata.txt", "public.json", "Verifier.sol"]),
+            Self::EvmSnarkjs => ("evm-snarkjs", ["arguments.json", "public.json", "Verifier.sol"]),
+            Self::EvmGeneral => ("evm-general", ["calldata.txt", "public.json", "key.txt"]),
+        }
+    }
+}
+
+pub(super) fn export_proof(args: &ExportArgs) -> Result<Verdict, Failure> {
+    let (format, files) = args.format.format_and_files();
+    let task = whole_id(&args.service, &args.task)?;
+    let path = format!("/api/v1/tasks/{}/proof?format={format}", percent_encode(&task));
+    let export: ExportResponse = args.service.client()?.read(&path, EXCHANGE_TIMEOUT)?;
+    let proof = match args.format {
+        Program::Evm | Program::EvmGeneral => export.calldata.into(),
+        Program::EvmSnarkjs => export.arguments.into(),
+        Program::Snarkjs | Program::Arkworks | Program::Gnark => export.proof,
+    };
+    let values = [proof, export.public_signals, export.verifying_key];
+    let paths = write_proof(args, files, values).map_err(Failure::Usage)?;
+    print_line(&paths.map(|path| path.display().to_string()).join("\n"))?;
+    for warning in &export.warnings {
+        print_warning(&printable(warning));
+    }
+    Ok(Verdict::Done)
+}
+
+/// Each export replaces the last proof. A key that is already there is one that the user trusts.
+fn write_proof(
+    args: &ExportArgs,
+    files: [&str; 3],
+    values: [Value; 3],
+) -> anyhow::Result<[PathBuf; 3]> {
+    let contents = files.into_iter().zip(values).map(|(file, value)| content_of(file, value));
+    let contents: Vec<Vec<u8>> = contents.collect::<anyhow::Result<_>>()?;
+    create_folder(&args.to)?;
+    let paths = files.map(|file| args.to.join(file));
+    let places = paths.each_ref().map(PathBuf::as_path);
+    check_places(&places, "json", &[])?;
+    let mut has_key = false;
+    args.overwrite.check(places[2], || {
+        has_key = has_same_key(places[2], &contents[2])?;
+        Ok((!has_key).then_some(OTHER_CONTENTS))
+    })?;
+    let new: Vec<_> = places.into_iter().zip(contents.iter().map(Vec::as_slice)).collect();
+    write_files(&new[..if has_key { 2 } else { 3 }], Readers::Anyone)?;
+    Ok(paths)
+}
+
+fn content_of(file: &str, value: Value) -> anyhow::Result<Vec<u8>> {
+    Ok(match value {
+        Value::Null => return Err(anyhow!("the service's response has nothing for {file}")),
+        Value::String(text) if file.ends_with(".bin") => hex::decode(text)?,
+        Value::String(text) => text.into_bytes(),
+        value => format!("{value:#}\n").into_bytes(),
+    })
+}
+
+/// snarkjs lays out its JSON in another way, and Git may have changed the ends of lines.
+fn has_same_key(path: &Path, new: &[u8]) -> anyhow::Result<bool> {
+    let old = read_bytes(path, KEY_BYTES_MAX)?;
+    let Ok(text) = decode(path, &old) else { return Ok(*old == new) };
+    let points = read_verification_key(text.as_bytes());
+    Ok(*old == new
+        || text.replace("\r\n", "\n").as_bytes() == new
+        || points.is_ok_and(|old| read_verification_key(new).is_ok_and(|new| new == old)))
+}
+
+fn create_folder(folder: &Path) -> anyhow::Result<()> {
+    std::fs::create_dir_all(folder).with_context(|| format!("cannot create {}", folder.display()))
+}
