@@ -159,7 +159,7 @@ tasks:
   # How long a worker can hold a task without a heartbeat.
   lease_duration: 30s
   # How long a worker can prove a task before another worker gets it, if it does not report its
-  # progress: it runs a program, is older, or is not on Linux. Waiting inside the worker does not
+  # progress, because it runs a program or is not on Linux. Waiting inside the worker does not
   # count. It should be far longer than the slowest proof takes.
   attempt_time_max: 10m
   # Maximum number of open tasks: those that wait or are being proved. Further tasks are refused

@@ -13,7 +13,7 @@ function run(program, ...words) {
   const { error, status, stdout } = spawnSync(program, words, { encoding: "utf8", stdio: ["ignore", "pipe", "inherit"] });
   if (error) {
     console.error(`zkpnet-prover: cannot run ${program}: ${error.message}`);
-    console.error("zkpnet-prover: a checkout needs Rust (cargo) and a C compiler; a release's .tgz needs neither");
+    console.error("zkpnet-prover: a checkout needs Rust (cargo) and a C compiler; a packed .tgz needs neither");
   }
   if (status !== 0) process.exit(1);
   return stdout;

@@ -269,8 +269,8 @@ section! {
     /// How long a worker can hold a task without a heartbeat.
     lease_duration: Duration = Same("30s"), Between("1s", "1h"), Roles::LEDGER;
     /// How long a worker can prove a task before another worker gets it, if it does not report its
-    /// progress: it runs a program, is older, or is not on Linux. Waiting inside the worker does
-    /// not count. It should be far longer than the slowest proof takes.
+    /// progress, because it runs a program or is not on Linux. Waiting inside the worker does not
+    /// count. It should be far longer than the slowest proof takes.
     attempt_time_max: Duration = Same("10m"), Between("1s", "7d"), Roles::LEDGER;
     /// Maximum number of open tasks: those that wait or are being proved. Further tasks are refused
     /// (429), unless their tenant uses less than an equal share of the limit.
