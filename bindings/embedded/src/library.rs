@@ -1,6 +1,7 @@
 //! The state that all calls of a process share.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::error::Error as _;
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use zkpnet_prover::binding::{self, LIMITS};
 use zkpnet_prover::calculator::KeylessCalculator;
@@ -43,17 +44,20 @@ impl Library {
     }
 
     fn start() -> Result<Self, Error> {
+        static HAS_POOL: OnceLock<bool> = OnceLock::new();
         threads::silence_panics();
         let key_bytes_max = environment::key_cache_bytes().map_err(Error::Other)?;
         // Faulty instructions are left out without a warning, because a library prints nothing.
         environment::limit_process().map_err(Error::Other)?;
         let pool = rayon::ThreadPoolBuilder::new().thread_name(|number| format!("zkpnet-{number}"));
-        // rayon tries only once.
-        pool.build_global().map_err(|_| {
-            Error::other(
+        // rayon tries only once, and later says that the pool exists. If it says so the first time,
+        // the command `snarkjs` has started the pool before it turned to the functions.
+        let build = || pool.build_global().err().is_none_or(|error| error.source().is_none());
+        if !*HAS_POOL.get_or_init(build) {
+            return Err(Error::other(
                 "cannot start the prover's threads: restart the process with higher limits",
-            )
-        })?;
+            ));
+        }
         Ok(Self {
             keys: Cache::new(key_bytes_max),
             uses_cache: environment::is_set(environment::GENERATOR_CACHE),

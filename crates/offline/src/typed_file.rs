@@ -76,10 +76,20 @@ pub fn read_public(file: &Path) -> anyhow::Result<Value> {
     let written: Vec<&RawValue> = serde_json::from_str(&text).unwrap_or_default();
     for (signal, written) in json.as_array_mut().into_iter().flatten().zip(written) {
         if signal.is_f64() {
-            *signal = integer_digits(written.get()).unwrap_or_else(|| written.get().into()).into();
+            *signal = exact_digits(written.get()).unwrap_or_else(|| written.get().into()).into();
         }
     }
     Ok(json)
+}
+
+/// The commands also take a natural number with a negative exponent, such as `180e-1`.
+fn exact_digits(json: &str) -> Option<String> {
+    let Some((number, shift)) = json.split_once("e-").or_else(|| json.split_once("E-")) else {
+        return integer_digits(json);
+    };
+    let digits = integer_digits(number)?;
+    let zeros = if digits == "0" { 0 } else { shift.parse::<u8>().ok()? };
+    digits.strip_suffix(&"0".repeat(zeros.into())).map(str::to_owned)
 }
 
 fn json_and_text(file: &Path) -> anyhow::Result<(Value, Zeroizing<String>)> {
@@ -108,6 +118,15 @@ pub fn read_token(file: &Path) -> anyhow::Result<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_public_signal_is_never_rounded() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let written = "[1.8e1, 180e-1, 1800.0E-2, 0e-3, 185e-1, 18.00000000000000000001]";
+        std::fs::write(&file, written).unwrap();
+        let expected = ["18", "18", "18", "0", "185e-1", "18.00000000000000000001"];
+        assert_eq!(read_public(file.path()).unwrap(), Value::from(expected));
+    }
 
     #[test]
     fn syntax_errors_in_inputs_name_their_cause_and_quote_nothing() {

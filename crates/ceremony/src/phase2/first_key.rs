@@ -70,10 +70,10 @@ pub(crate) fn check<E: Engine>(
     }
     let spare =
         quotient.spare(file, vk, watch)?.ok_or(SetupError::OtherConstraints { list: "H" })?;
+    // The hash has two forms, so a first key that was made again may record the other one.
     if is_first {
         hash.compare::<E>(file, setup.circuit_hash, watch)?;
-    }
-    if first.setup_record().map_err(of_first)?.circuit_hash != setup.circuit_hash {
+    } else if first.setup_record().map_err(of_first)?.circuit_hash != setup.circuit_hash {
         return Err(SetupError::CircuitHash);
     }
     Ok(spare)
