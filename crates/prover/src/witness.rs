@@ -39,6 +39,7 @@ const RELEASE_BYTES_MAX: u64 = 32 << 20;
 /// Receives the lines of circom's `log()`. They can contain secrets, so no service reads them.
 pub type Log<'a> = Option<&'a mut (dyn FnMut(&str) + Send)>;
 
+#[allow(clippy::large_enum_variant, reason = "a circuit has one, and its size varies by system")]
 pub(super) enum WitnessGenerator {
     Circom(Generator),
     BuiltIn(BuiltIn),
