@@ -21,6 +21,7 @@ mod archive;
 mod blame;
 mod blob_records;
 mod blob_table;
+mod caller;
 mod candidates;
 mod circuit_fields;
 mod circuits;
@@ -84,6 +85,7 @@ pub use blob_records::{
     BlobId, BlobKey, BlobKind, BlobRecord, KeyCheck, KeyReport, LostBlob, Preparation,
     PreparationJob, PreparationState, Purpose, StagedBlob, StagedKey, Staging, TaskInput,
 };
+pub use caller::CallerId;
 pub use candidates::{CircuitPause, FleetMember};
 pub use claims::Recall;
 pub use command::{
