@@ -29,10 +29,14 @@ export class ApiError extends ZkpnetError {
 export class ConnectionFailed extends ZkpnetError {}
 
 export class TaskFailed extends ZkpnetError {
-  /** @param {import("./index.js").Task} task */
-  constructor(task) {
+  /**
+   * @param {import("./index.js").Task} task
+   * @param {import("./index.js").Task[]} tasks
+   */
+  constructor(task, tasks = [task]) {
     super(task.error ?? `the task was ${task.status}`);
     this.task = task;
+    this.tasks = tasks;
     this.taskId = task.task_id;
   }
 }
@@ -47,13 +51,35 @@ export class InvalidMessage extends ZkpnetError {}
  * @param {Promise<T>} request
  * @returns {Promise<T>}
  */
-export async function aboutTask(taskId, request) {
+export function aboutTask(taskId, request) {
+  return about(request, () => ({ taskId }));
+}
+
+/**
+ * Like `aboutTask`. The error keeps the ids that it has already.
+ *
+ * @template T
+ * @param {string[]} taskIds
+ * @param {Promise<T>} request
+ * @returns {Promise<T>}
+ */
+export function aboutTasks(taskIds, request) {
+  return about(request, (error) => ({ taskIds: [...taskIds, ...(error.taskIds ?? [])] }));
+}
+
+/**
+ * @template T
+ * @param {Promise<T>} request
+ * @param {(error: Error & { taskIds?: string[] }) => object} fields
+ * @returns {Promise<T>}
+ */
+async function about(request, fields) {
   try {
     return await request;
   } catch (error) {
-    if (error instanceof ZkpnetError) throw Object.assign(error, { taskId });
+    if (error instanceof ZkpnetError) throw Object.assign(error, fields(error));
     if (!(error instanceof DOMException)) throw error;
     // All calls with the same signal share its reason, so each needs a copy for its own id.
-    throw Object.assign(new DOMException(error.message, error.name), { taskId, cause: error });
+    throw Object.assign(new DOMException(error.message, error.name), fields(error), { cause: error });
   }
 }

@@ -312,6 +312,8 @@ export class ConnectionFailed extends ZkpnetError {}
 /** A task ended without a proof. */
 export class TaskFailed extends ZkpnetError {
   readonly task: Task;
+  /** All tasks of the call, with the proofs that were made. */
+  readonly tasks: Task[];
 }
 
 /** A message to a webhook has no valid signature, or is too old. */
@@ -406,6 +408,12 @@ export class Client {
    * stored, this package's errors, a TimeoutError and an AbortError have its id as `taskId`.
    */
   prove(task: Submission, options?: SubmitOptions): Promise<Task>;
+
+  /**
+   * Proves many tasks like `prove`, and returns them in the same order. It waits until all have
+   * ended, and then throws TaskFailed if one has no proof. Other errors have `taskIds`.
+   */
+  proveAll(tasks: Submission[], options?: SubmitOptions): Promise<Task[]>;
 
   /** Proves like `prove`, and returns what `groth16.fullProve` of snarkjs does. */
   fullProve(

@@ -4,7 +4,7 @@ import { withScheme } from "./address.js";
 import { fetchTrusting } from "./authority.js";
 import { batches, submitAll } from "./batches.js";
 import { addCircuit } from "./circuits.js";
-import { ApiError, ConnectionFailed, InvalidMessage, TaskFailed, aboutTask } from "./errors.js";
+import { ApiError, ConnectionFailed, InvalidMessage, TaskFailed, ZkpnetError, aboutTask, aboutTasks } from "./errors.js";
 import { nodeModule } from "./files.js";
 import { findLeader } from "./leader.js";
 import { known } from "./options.js";
@@ -25,6 +25,7 @@ const LEADER_MS = 10_000;
 const BUSY = [408, 429, 502, 503, 504];
 /** How often a task whose inputs were lost with a leader is sent again. */
 const RESENDS_MAX = 3;
+const isLost = (task) => task.error_code === "inputs_lost";
 const REPLAYED = "idempotent-replayed";
 const SUBMIT_OPTIONS = ["idempotencyKey", "onReplay", "signal"];
 const ADD_OPTIONS = ["replace", "allowTestKey", "devKey", "checkInputs", "keepInputs", "signal"];
@@ -97,10 +98,37 @@ export class Client {
       const taskId = await this.submit(task, { idempotencyKey, onReplay, signal });
       const proved = await this.wait(taskId, { signal });
       if (proved.status === "completed") return proved;
-      if (proved.error_code !== "inputs_lost" || resends === RESENDS_MAX) throw new TaskFailed(proved);
+      if (!isLost(proved) || resends === RESENDS_MAX) throw new TaskFailed(proved);
       // A repeated call finds the same successor.
       idempotencyKey &&= `after-${taskId}`;
     }
+  }
+
+  async proveAll(tasks, options) {
+    const { idempotencyKey, onReplay, signal } = known(options, ...SUBMIT_OPTIONS);
+    // The caller may change the objects before a task is sent again.
+    const items = JSON.parse(JSON.stringify(await Promise.all(tasks.map(inBase64)), exact));
+    const taskIds = await this.submitBatch(items, { idempotencyKey, onReplay, signal });
+    const ended = await aboutTasks(taskIds, this.#ended(taskIds, signal));
+    for (let resends = 0; resends < RESENDS_MAX && ended.some(isLost); resends += 1) {
+      const lost = [...ended.keys()].filter((place) => isLost(ended[place]));
+      // A repeated call finds the same successors.
+      const idempotencyKeys = idempotencyKey && lost.map((place) => `after-${taskIds[place]}`);
+      const again = this.submitBatch(lost.map((place) => items[place]), { idempotencyKeys, onReplay, signal });
+      const newIds = await aboutTasks(taskIds, again);
+      lost.forEach((place, at) => (taskIds[place] = newIds[at]));
+      const newTasks = await aboutTasks(taskIds, this.#ended(newIds, signal));
+      lost.forEach((place, at) => (ended[place] = newTasks[at]));
+    }
+    const failed = ended.find((task) => task.status !== "completed");
+    if (failed) throw new TaskFailed(failed, ended);
+    return ended;
+  }
+
+  async #ended(taskIds, signal) {
+    const { tasks, unknown } = await this.waitAll(taskIds, { signal });
+    if (unknown.length) throw new ZkpnetError(`task ${unknown[0]} was deleted before it was read`);
+    return tasks;
   }
 
   async fullProve(inputs, circuit, options = {}) {

@@ -63,7 +63,7 @@ with_task_options! {
         #[schema(value_type = String)]
         pub witness: Option<Zeroizing<String>>,
         /// With `false`, no disk gets the inputs in a form that can be read later. If the leader
-        /// changes first, the task fails with `inputs_lost`, and must be sent again.
+        /// crashes first, the task fails with `inputs_lost`, and must be sent again.
         pub keep_inputs: Option<bool>,
         /// The task's priority.
         #[schema(example = "normal")]

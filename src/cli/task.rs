@@ -152,7 +152,7 @@ struct ProveArgs {
     /// A JSON file with a value for each input, or a witness (`.wtns`); `-` is standard input
     inputs: PathBuf,
     /// With `false`, no disk gets the inputs in a form that can be read later; the task fails with
-    /// `inputs_lost` if the leader changes first
+    /// `inputs_lost` if the leader crashes first
     #[arg(long, value_name = "BOOL")]
     keep_inputs: Option<bool>,
     #[command(flatten)]

@@ -4,6 +4,7 @@
 use super::process::blocking;
 use anyhow::Context as _;
 use std::path::PathBuf;
+use std::sync::Arc;
 use zkpnet_actors::coordinator::raft_node::RaftNodeHandle;
 use zkpnet_actors::coordinator::{held_inputs, resealer};
 use zkpnet_actors::runtime::Loops;
@@ -57,6 +58,7 @@ impl KeyFile {
                 tokio::time::sleep(LOOK_EVERY).await;
             }
         });
+        raft.pass_on_with_leadership(Arc::new(held_inputs::PassedKeys(self.keys.clone())));
         let own_node = node.clone();
         let keys = self.keys.clone();
         loops.spawn("held inputs", move || held_inputs::run(own_node, keys));

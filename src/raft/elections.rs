@@ -14,10 +14,12 @@
 
 mod pre_vote;
 mod quorum;
+mod secrets;
 mod transfer;
 
 pub(super) use pre_vote::may_be_elected;
 pub(super) use quorum::{Mute, QuorumClock};
+pub use secrets::SecretHolder;
 pub(super) use transfer::SUCCESSOR_LAG_MAX;
 
 use super::engine::Engine;
@@ -36,6 +38,7 @@ pub(super) struct Elections {
     mute: Mute,
     /// Whether this node is transferring its leadership.
     is_transferring: AtomicBool,
+    secret_holder: Mutex<Option<Arc<dyn SecretHolder>>>,
     pub(super) hangs: Hangs,
 }
 
@@ -48,6 +51,7 @@ impl Elections {
             quorum,
             mute,
             is_transferring: AtomicBool::new(false),
+            secret_holder: Mutex::default(),
             hangs: Hangs::default(),
         }
     }

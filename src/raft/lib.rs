@@ -59,6 +59,7 @@ mod watchdog;
 
 pub use clock::wall_clock;
 pub use copies::{Outdated, Progress};
+pub use elections::SecretHolder;
 pub use engine::until;
 pub use engine::{MemberStatus, RaftConfig};
 pub use local_node::{NodeAbout, RaftStatus, Role};
@@ -77,7 +78,7 @@ pub use transport::ReachFacts;
 pub use transport::{
     AddressError, BindError, FleetFacts, Identity, InProcessNetwork, JoinReply, JoinRequest,
     KeyReply, KeyRequest, KeyRequestHandler, NodeAssignment, PausedWorker, PeerEndpoint, PeerFacts,
-    PeerReply, PeerReport, PeerRequest, PeerTransport, Probe, Refusal, Refused, TcpOptions,
+    PeerReply, PeerReport, PeerRequest, PeerTransport, Probe, Refusal, Refused, Secret, TcpOptions,
     TcpTransport, TransportError,
 };
 pub use types::{

@@ -142,7 +142,9 @@ impl PeerClient {
 
     fn error<E: std::error::Error>(&self, kind: RPCTypes, error: &TransportError) -> CallError<E> {
         match error {
-            TransportError::Unreachable { .. } => RPCError::Unreachable(Unreachable::new(error)),
+            TransportError::Unreachable { .. } | TransportError::NotPrivate { .. } => {
+                RPCError::Unreachable(Unreachable::new(error))
+            }
             TransportError::TimedOut { time_limit, .. } => RPCError::Timeout(Timeout {
                 action: kind,
                 id: self.node,

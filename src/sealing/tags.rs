@@ -2,7 +2,7 @@
 //! guess at them (`docs/decisions/0019`).
 //!
 //! A tag is a keyed hash of the inputs and the idempotency key. It needs the data key. For inputs
-//! that are not kept, it needs a key that only this process has.
+//! that are not kept, it needs a key that only a leader's memory holds.
 
 use super::{DataKey, OneKey};
 use zeroize::Zeroizing;
@@ -98,7 +98,7 @@ impl DataKey {
     pub fn tag(&self, tenant: TenantId, inputs: &InputDigest, are_kept: bool) -> InputTag {
         match are_kept {
             true => self.0.get().first.tag(tenant, inputs),
-            false => self.1.for_tags.tag(tenant, inputs),
+            false => self.1.for_new_tags().tag(tenant, inputs),
         }
     }
 
@@ -106,8 +106,9 @@ impl DataKey {
     #[must_use]
     pub fn matches(&self, tag: &InputTag, tenant: TenantId, inputs: &InputDigest) -> Option<bool> {
         let stored = self.0.get();
-        let mut keys = [&stored.first, &self.1.for_tags].into_iter().chain(&stored.earlier);
-        let own = keys.find(|key| key.number == tag.key)?.tag(tenant, inputs);
+        let mut keys = std::iter::once(&stored.first).chain(&stored.earlier);
+        let key = keys.find(|key| key.number == tag.key).cloned();
+        let own = key.or_else(|| self.1.for_tag(tag.key))?.tag(tenant, inputs);
         // This comparison takes constant time.
         let hash = |mac: Digest| blake3::Hash::from(mac.0);
         Some(hash(own.mac) == hash(tag.mac))

@@ -115,6 +115,36 @@ async function lostInputsAreSentAgainThreeTimes() {
   service.close();
 }
 
+async function onlyTheLostTasksOfAListAreSentAgain() {
+  // It loses the inputs of a task as often as its input `losses` says.
+  const seen = [];
+  const ended = (task_id) => {
+    const { losses } = seen[task_id].inputs;
+    const tries = seen.slice(0, Number(task_id) + 1).filter((task) => task.inputs.losses === losses);
+    const lost = tries.length <= losses && { status: "failed", error_code: "inputs_lost" };
+    return { task_id, status: "completed", snarkjs: losses, ...lost };
+  };
+  const service = require("node:http").createServer(async (request, answer) => {
+    const { tasks, task_ids } = await require("node:stream/consumers").json(request);
+    const body = tasks
+      ? { task_ids: tasks.map((task) => String(seen.push(task) - 1)) }
+      : { status: "finished", tasks: task_ids.map(ended), unknown: [] };
+    answer.writeHead(200, { Connection: "close" }).end(JSON.stringify(body));
+  });
+  await new Promise((listens) => service.listen(0, "127.0.0.1", listens));
+  const client = new Client(`127.0.0.1:${service.address().port}`);
+  const tasks = [3, 0, 1, 4].map((losses) => ({ circuit: "a", inputs: { losses } }));
+  const proved = await client.proveAll(tasks.slice(0, 3), { idempotencyKey: "k" });
+  assert.deepEqual(proved.map((task) => task.snarkjs), [3, 0, 1]);
+  const keys = seen.splice(0).slice(3).map((task) => task.idempotency_key);
+  assert.deepEqual(keys, ["after-0", "after-2", "after-3", "after-5"]);
+  const failed = await client.proveAll(tasks.slice(2)).catch((error) => error);
+  assert.deepEqual(failed.tasks.map((task) => task.status), ["completed", "failed"]);
+  assert.equal(seen.length, 2 + 4);
+  assert.deepEqual(await client.proveAll([]), []);
+  service.close();
+}
+
 async function wrongFilesAreRefused(client) {
   const wasm = fixture("circom/bn128/age_check/own.wasm");
   await assert.rejects(client.addCircuit("a", { wasm }), /needs `zkey` or `r1cs`/);
@@ -161,6 +191,7 @@ async function theVariableNamesAPrivateAuthority() {
   await aRepeatedProveWaitsForTheSameTask(new Client(server, apiKey));
   await aWitnessIsAFileOrBytes(new Client(server, apiKey));
   await lostInputsAreSentAgainThreeTimes();
+  await onlyTheLostTasksOfAListAreSentAgain();
   await wrongFilesAreRefused(new Client(server, apiKey));
   await theVariableNamesAPrivateAuthority();
 })();

@@ -120,6 +120,44 @@ class LostLeaders(http.server.BaseHTTPRequestHandler):
         self.wfile.write(json.dumps(body).encode())
 
 
+class LostBatches(LostLeaders):
+    """Loses the inputs of a task as often as its input `losses` says."""
+
+    def do_POST(self):
+        body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        seen = self.server.seen
+        if "tasks" in body:
+            seen += body["tasks"]
+            first = len(seen) - len(body["tasks"])
+            return self.answer({"task_ids": [str(number) for number in range(first, len(seen))]})
+        tasks = []
+        for task_id in body["task_ids"]:
+            inputs = seen[int(task_id)]["inputs"]
+            tries = [task["inputs"] for task in seen[: int(task_id) + 1]].count(inputs)
+            lost = {"status": "failed", "error_code": "inputs_lost"}
+            task = {"task_id": task_id, "status": "completed", "snarkjs": inputs["losses"]}
+            tasks.append(task | lost if tries <= inputs["losses"] else task)
+        return self.answer({"status": "finished", "tasks": tasks, "unknown": []})
+
+
+def only_the_lost_tasks_of_a_list_are_sent_again():
+    server = http.server.HTTPServer(("127.0.0.1", 0), LostBatches)
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    client = zkpnet.Client(f"127.0.0.1:{server.server_port}")
+    tasks = [{"circuit": "a", "inputs": {"losses": losses}} for losses in (3, 0, 1, 4)]
+    server.seen = []
+    proved = client.prove_all(tasks[:3], idempotency_key="k")
+    assert [task["snarkjs"] for task in proved] == [3, 0, 1]
+    keys = [task["idempotency_key"] for task in server.seen[3:]]
+    assert keys == ["after-0", "after-2", "after-3", "after-5"]
+    server.seen = []
+    with pytest.raises(zkpnet.TaskFailed) as failed:
+        client.prove_all(tasks[2:])
+    assert [task["status"] for task in failed.value.tasks] == ["completed", "failed"]
+    assert len(server.seen) == 2 + 4
+    assert client.prove_all([]) == []
+
+
 def lost_inputs_are_sent_again_three_times():
     server = http.server.HTTPServer(("127.0.0.1", 0), LostLeaders)
     threading.Thread(target=server.serve_forever, daemon=True).start()
@@ -164,6 +202,7 @@ marked_key = "\ufeff" + os.environ["ZKPNET_API_KEY"] + "\r\n"
 a_repeated_prove_waits_for_the_same_task(zkpnet.Client(api_key=marked_key))
 a_witness_is_a_path_or_bytes(zkpnet.Client())
 lost_inputs_are_sent_again_three_times()
+only_the_lost_tasks_of_a_list_are_sent_again()
 an_error_leaves_a_process_pool()
 wrong_files_are_refused_before_any_upload()
 the_variable_names_a_private_authority()

@@ -168,13 +168,57 @@ class AsyncClient:
                     late.add_note("the submission was not confirmed, and may have been stored")
                     raise
                 proved = await self.wait(task_id, timeout=timeout)
-                if proved.get("error_code") != "inputs_lost":
+                if not _is_lost(proved):
                     break
                 # A repeated call finds the same successor.
                 idempotency_key = idempotency_key and f"after-{task_id}"
         if proved["status"] != "completed":
             raise TaskFailed(proved)
         return proved
+
+    async def prove_all(
+        self,
+        tasks: Sequence[Submission],
+        *,
+        timeout: float | None = None,
+        idempotency_key: str | None = None,
+    ) -> list[Task]:
+        """Proves many tasks like `prove`, and returns them in the same order.
+
+        It waits until all have ended. If one has no proof, it raises TaskFailed, whose `tasks` has
+        all of them. Other errors have the tasks that were stored as `task_ids`.
+        """
+        with within(timeout):
+            task_ids = await self.submit_batch(tasks, idempotency_key=idempotency_key)
+            try:
+                ended = await self._ended(task_ids, timeout)
+                for _ in range(_RESENDS_MAX):
+                    lost = [place for place, task in enumerate(ended) if _is_lost(task)]
+                    if not lost:
+                        break
+                    # A repeated call finds the same successors.
+                    keys = [f"after-{task_ids[place]}" for place in lost]
+                    new_ids = await self.submit_batch(
+                        [tasks[place] for place in lost],
+                        idempotency_keys=keys if idempotency_key else None,
+                    )
+                    for place, task_id in zip(lost, new_ids, strict=True):
+                        task_ids[place] = task_id
+                    for place, task in zip(lost, await self._ended(new_ids, timeout), strict=True):
+                        ended[place] = task
+            except ZkpnetError as error:
+                error.task_ids = list(dict.fromkeys([*task_ids, *error.task_ids]))
+                raise
+        for task in ended:
+            if task["status"] != "completed":
+                raise TaskFailed(task, ended)
+        return ended
+
+    async def _ended(self, task_ids: Sequence[str], timeout: float | None) -> list[Task]:
+        answer = await self.wait_all(task_ids, timeout=timeout)
+        if answer["unknown"]:
+            raise ZkpnetError(f"task {answer['unknown'][0]} was deleted before it was read")
+        return answer["tasks"]
 
     async def full_prove(
         self,
@@ -540,6 +584,10 @@ class AsyncClient:
         )
 
 
+def _is_lost(task: Task) -> bool:
+    return task.get("error_code") == "inputs_lost"
+
+
 def _export_query(format: Format, dev_key: bool) -> str:
     return urlencode({"format": format} | ({"dev_key": str(dev_key).lower()} if dev_key else {}))
 
@@ -617,6 +665,7 @@ class Client:
     submit = _call(AsyncClient.submit)
     submit_batch = _call(AsyncClient.submit_batch)
     prove = _call(AsyncClient.prove)
+    prove_all = _call(AsyncClient.prove_all)
     full_prove = _call(AsyncClient.full_prove)
     task = _call(AsyncClient.task)
     wait = _call(AsyncClient.wait)

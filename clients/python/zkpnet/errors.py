@@ -14,7 +14,7 @@ class ZkpnetError(Exception):
     task_id: str | None = None
     """The task that the error is about, if there is one."""
     task_ids: Sequence[str] = ()
-    """The tasks that `submit_batch` had stored before the error."""
+    """The tasks that `submit_batch` or `prove_all` had stored before the error."""
 
     def __reduce__(self) -> tuple[Any, ...]:
         # Process pools pickle errors. By default, that calls `__init__` with the message alone.
@@ -57,8 +57,10 @@ class ConnectionFailed(ZkpnetError):
 class TaskFailed(ZkpnetError):
     """A task ended without a proof."""
 
-    def __init__(self, task: Task) -> None:
+    def __init__(self, task: Task, tasks: Sequence[Task] = ()) -> None:
         self.task = task
+        self.tasks = list(tasks) or [task]
+        """All tasks of the call, with the proofs that were made."""
         self.task_id = task.get("task_id")
         super().__init__(task.get("error", f"the task was {task['status']}"))
 

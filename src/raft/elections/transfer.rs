@@ -1,7 +1,7 @@
 //! Transfers leadership, which openraft 0.9 leaves to its user.
 //!
 //! The leader accepts no proposals for a moment, waits until the successor has its whole log,
-//! releases the voters, and asks the successor to start an election.
+//! passes it its secrets, releases the voters, and asks the successor to start an election.
 //!
 //! **Releasing the voters** is necessary because a voter refuses all candidates for a lease after a
 //! leader's message. The leader sends each voter, itself included, the vote that the successor is
@@ -66,7 +66,7 @@ impl Elections {
             let successor = choose()?;
             let _transferring = Transferring::begin(&self.is_transferring);
             // Half of the time is for the proposals in progress. The rest is for the election.
-            let half = Instant::now() + deadline.saturating_duration_since(Instant::now()) / 2;
+            let half = halfway_to(deadline);
             let began = Instant::now();
             let is_given_up = || self.hangs.is_own() && began.elapsed() >= HANGING_DRAIN_LIMIT;
             let is_ready = || {
@@ -78,14 +78,19 @@ impl Elections {
                     "node {successor} has not caught up in time"
                 )));
             }
+            let Some(member) = members.get(&successor) else {
+                return Err(AdminError::Refused(format!("node {successor} is no member")));
+            };
+            let passed = self.pass_secrets(successor, member, halfway_to(deadline)).await;
+            // A leader that hangs would serve no task by staying.
+            if !self.hangs.is_own() {
+                passed?;
+            }
             // This stores a vote, and the disk may hang.
             let freed = free_voters(engine, &voters, &members, successor, term);
             let late =
                 || AdminError::OutcomeUnknown("no new leader was elected in time".to_owned());
             tokio::time::timeout_at(deadline.into(), freed).await.map_err(|_| late())??;
-            let Some(member) = members.get(&successor) else {
-                return Err(AdminError::Refused(format!("node {successor} is no member")));
-            };
             ask_to_take_over(engine, successor, member, term).await?;
             let new_leader =
                 || engine.leader().map(|(leader, _)| leader).filter(|_| engine.term() > term);
@@ -102,6 +107,12 @@ impl Elections {
 
     /// Starts an election in the next term, if the sender leads the current term `term`.
     pub(crate) async fn take_over(&self, from: Option<NodeId>, term: Term) -> Result<(), String> {
+        self.check_offer(from, term)?;
+        self.engine.raft.trigger().elect().await.map_err(|error| error.to_string())
+    }
+
+    /// Fails unless this node can follow the sender as the leader.
+    pub(super) fn check_offer(&self, from: Option<NodeId>, term: Term) -> Result<(), String> {
         let (now, leader) = (self.engine.term(), self.engine.leader());
         if now != term {
             return Err(format!("this node is in term {now}, not in term {term}"));
@@ -112,8 +123,13 @@ impl Elections {
         if self.hangs.is_own() {
             return Err(format!("node {} hangs", self.engine.node));
         }
-        self.engine.raft.trigger().elect().await.map_err(|error| error.to_string())
+        Ok(())
     }
+}
+
+fn halfway_to(deadline: Instant) -> Instant {
+    let now = Instant::now();
+    now + deadline.saturating_duration_since(now) / 2
 }
 
 /// Holds proposals back until it is dropped.

@@ -123,6 +123,9 @@ impl LocalNode {
             PeerRequest::TakeOver { term } => {
                 Ok(PeerReply::TakeOver(self.elections.take_over(from, term).await))
             }
+            PeerRequest::Secret { term, part } => {
+                Ok(PeerReply::TakeOver(self.elections.take_secret(from, term, &part)))
+            }
             PeerRequest::ReadIndex => Ok(PeerReply::ReadIndex(service::read_index(self).await)),
             PeerRequest::SignOut { key, ends_at } => {
                 let command = zkpnet_ledger::Command::SignOut { key, ends_at };

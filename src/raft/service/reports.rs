@@ -2,7 +2,7 @@
 //! between them.
 
 use super::RaftService;
-use crate::elections::SUCCESSOR_LAG_MAX;
+use crate::elections::{SUCCESSOR_LAG_MAX, SecretHolder};
 use crate::engine::{MemberStatus, PeerReports, is_majority};
 use crate::hangs::Watch;
 use crate::local_node::NodeAbout;
@@ -133,6 +133,11 @@ impl RaftService {
     /// none.
     pub fn answer_key_requests(&self, handler: Arc<dyn KeyRequestHandler>) {
         *self.inner.local.key_handler.lock() = Some(handler);
+    }
+
+    /// Names what this node passes on when it transfers its leadership, and takes when it gets it.
+    pub fn pass_on_with_leadership(&self, holder: Arc<dyn SecretHolder>) {
+        self.inner.local.elections.set_secret_holder(holder);
     }
 
     /// This node's report about itself.

@@ -61,6 +61,20 @@ pub enum PeerRequest {
     /// Tells the leader of proofs that clients have received. Members know this from version 9 of
     /// the rules on.
     Received(Vec<zkpnet_ledger::TaskId>),
+    /// A part of what the leader of `term` passes to its successor before [`Self::TakeOver`]. A
+    /// transport sends it only where no other machine can read it. Members know this from version 9
+    /// of the rules on.
+    Secret { term: Term, part: Secret },
+}
+
+/// Bytes that must reach no disk and no log.
+#[derive(Serialize, Deserialize, zeroize::ZeroizeOnDrop)]
+pub struct Secret(#[serde(with = "serde_bytes")] pub Vec<u8>);
+
+impl fmt::Debug for Secret {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Secret(redacted)")
+    }
 }
 
 impl PeerRequest {
@@ -353,7 +367,7 @@ pub enum PeerReply {
     InstallSnapshot(Result<InstallSnapshotResponse<NodeId>, InstallSnapshotError>),
     /// The receiver's report, and the state hash after the requested entry.
     Probe(Box<PeerReport>, Option<Digest>),
-    /// Whether the receiver starts an election.
+    /// Whether the receiver starts an election, or has taken a [`PeerRequest::Secret`].
     TakeOver(Result<(), String>),
     /// How far the log must be applied, or why the receiver cannot say it (it does not lead, or no
     /// majority confirms it).
@@ -391,6 +405,9 @@ pub enum TransportError {
     /// effect.
     #[error("peer {to} failed: {reason}")]
     Failed { to: NodeId, reason: String },
+    /// A [`PeerRequest::Secret`] was not sent.
+    #[error("the link to peer {to} has no TLS")]
+    NotPrivate { to: NodeId },
 }
 
 /// Carries requests to the other members and serves theirs.

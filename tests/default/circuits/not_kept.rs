@@ -136,3 +136,37 @@ fn no_file_has_their_inputs_whatever_fails_and_only_a_lost_leader_fails_them() {
     kept.iter().for_each(|task| drop(proved(&place.client(), task)));
     assert!(lost.iter().all(|task| ended(&place.client(), task)["error_code"] == "inputs_lost"));
 }
+
+#[test]
+#[cfg_attr(not(unix), ignore = "needs signals")]
+#[cfg_attr(unix, ignore = "is slow")]
+fn a_handover_and_a_rolling_restart_fail_none_and_their_retries_are_still_compared() {
+    let lab = Lab::new();
+    let places = lab.places(3, "coordinator");
+    let (mut coordinators, _gateway, client) = cluster(&lab, &places);
+    let zkey = age_check("bn128", "circuit.zkey");
+    for (name, keeps) in [("age", "true"), ("login", "false")] {
+        let mut add = add(&client, name, "bn128", Some(&zkey));
+        succeeded(add.args(["--keep-inputs", keeps, "--token-file"]).arg(lab.path("token")));
+    }
+    let body = format!(r#"{{"inputs": {}}}"#, inputs(NOT_KEPT, 0));
+    let keyed = || {
+        let key = [("idempotency-key", "order-1")];
+        post(&client, "circuits/login/prove", &key, body.as_bytes())["task_id"].take()
+    };
+    let first = keyed();
+    let mut tasks = send_all(&client);
+    said_with(0, &lab.operate(&places[leader_of(&places)], &["transfer-leader"]));
+    for _ in &places {
+        tasks.push(send(&client, "login", &inputs(NOT_KEPT, 0), ""));
+        let leader = leader_of(&places);
+        coordinators[leader].take().unwrap().stop();
+        coordinators[leader] = Some(lab.coordinator(&places[leader], &Entrance::Has));
+        lab.ready(&places[leader]);
+    }
+    assert_eq!(keyed(), first);
+    let _worker = lab.worker(&places);
+    tasks.iter().for_each(|task| drop(proved(&client, task)));
+    let found = readable(&lab, &tasks);
+    assert!(found.iter().all(|bytes| memchr::memmem::find(bytes, NOT_KEPT.as_bytes()).is_none()));
+}

@@ -19,6 +19,7 @@ mod network_trust;
 mod page_cache;
 mod restarts;
 mod schedules;
+mod secrets;
 mod single_node;
 mod snapshot_crash;
 mod state_hash;

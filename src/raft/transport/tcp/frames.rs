@@ -50,6 +50,7 @@ impl From<TransportError> for Failure {
     fn from(error: TransportError) -> Self {
         match error {
             TransportError::Unreachable { reason, .. } => Self::Unreachable(reason),
+            TransportError::NotPrivate { .. } => Self::Unreachable(error.to_string()),
             TransportError::TimedOut { time_limit, .. } => {
                 Self::Failed(format!("no answer within {time_limit:?}"))
             }

@@ -9,7 +9,7 @@
 mod connect;
 
 pub use connect::AddressError;
-pub(super) use connect::{HANDSHAKE_TIME_LIMIT, call, dial_as_non_member};
+pub(super) use connect::{HANDSHAKE_TIME_LIMIT, call, dial_as_non_member, host_of};
 
 use super::Shared;
 use super::contacts::Contact;

@@ -43,7 +43,7 @@ use std::{fmt, io};
 use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 use tokio::time::{Instant, timeout, timeout_at};
-use zkpnet_base::net::listen_addresses;
+use zkpnet_base::net::{is_loopback, listen_addresses};
 use zkpnet_base::preauth::UnauthenticatedSlots;
 use zkpnet_base::tls::{ClusterToken, TlsMaterial};
 
@@ -286,6 +286,9 @@ impl PeerTransport for TcpTransport {
         Box::pin(async move {
             let deadline = Instant::now() + time_limit;
             let unreachable = |reason: String| TransportError::Unreachable { to, reason };
+            if matches!(request, PeerRequest::Secret { .. }) && !shared.is_private(&address) {
+                return Err(TransportError::NotPrivate { to });
+            }
             let kind = LaneKind::from_request(&request);
             let id = shared.next_id.fetch_add(1, Ordering::Relaxed);
             let message = frames::encode(
@@ -377,6 +380,11 @@ impl Shared {
             sender
         });
         Some(lane.clone())
+    }
+
+    /// Whether no other machine can read what is sent to this address.
+    fn is_private(&self, address: &str) -> bool {
+        self.options.tls.is_some() || is_loopback(lane::host_of(address))
     }
 
     fn endpoint(&self) -> Option<PeerEndpoint> {

@@ -178,7 +178,7 @@ async fn secure(
 }
 
 /// The host in `host:port`, without the brackets of an IPv6 address.
-fn host_of(address: &str) -> &str {
+pub(in crate::transport::tcp) fn host_of(address: &str) -> &str {
     net::without_brackets(address.rsplit_once(':').map_or(address, |(host, _)| host))
 }
 
