@@ -17,6 +17,11 @@ export interface Options {
   priority?: Priority;
   /** A text for people. It must not contain secrets. */
   summary?: string;
+  /**
+   * The digest of the verifying key that you expect, as a circuit shows it. The task is refused with
+   * `key_mismatch` if its circuit has another one, and is never completed under another.
+   */
+  verifying_key?: string;
 }
 
 /**
@@ -132,6 +137,8 @@ export interface Task {
   snarkjs?: SnarkjsResult;
   /** The digest of the verifying key. */
   verifying_key?: string;
+  /** The `verifying_key` of the submission. */
+  pinned_verifying_key?: string;
   /** Why a pending task waits. */
   waiting_for?: string;
   queue_position?: number;
@@ -240,6 +247,8 @@ export interface Circuit {
   constraint_digest?: string;
   proving_key?: string;
   verifying_key?: string;
+  /** After a replacement that has changed the verifying key, the digest of the old one. */
+  previous_verifying_key?: string;
   has_key: boolean;
   /** `dev` keys only suit development. */
   key_origin?: string;
@@ -419,7 +428,7 @@ export class Client {
   fullProve(
     inputs: Inputs,
     circuit: string,
-    options?: SubmitOptions & { keepInputs?: boolean },
+    options?: SubmitOptions & { keepInputs?: boolean; verifyingKey?: string },
   ): Promise<SnarkjsResult>;
 
   /** Returns a task as it is now. */

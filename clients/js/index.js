@@ -135,10 +135,11 @@ export class Client {
     if (typeof circuit !== "string" || typeof options !== "object") {
       throw new TypeError("fullProve takes the name of a circuit, and no files; see addCircuit");
     }
-    const { keepInputs, ...others } = known(options, "keepInputs", ...SUBMIT_OPTIONS);
+    const { keepInputs, verifyingKey, ...others } =
+      known(options, "keepInputs", "verifyingKey", ...SUBMIT_OPTIONS);
     // The caller may change the object while this call waits.
     inputs &&= JSON.parse(JSON.stringify(inputs, exact));
-    const task = { circuit, inputs, keep_inputs: keepInputs };
+    const task = { circuit, inputs, keep_inputs: keepInputs, verifying_key: verifyingKey };
     return (await this.prove(task, others)).snarkjs;
   }
 

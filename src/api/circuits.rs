@@ -57,6 +57,9 @@ pub struct CircuitDocument {
     pub proving_key: Option<String>,
     /// The digest of the verifying key (BLAKE3 of its bytes).
     pub verifying_key: Option<String>,
+    /// The digest of the verifying key that the circuit had before this version, if that differs.
+    /// Only the responses to a replacement and to a rollback have it.
+    pub previous_verifying_key: Option<String>,
     /// How the key was made. `dev` means randomness of a single machine, which is not suitable for
     /// production.
     #[schema(example = "dev")]
@@ -131,6 +134,8 @@ pub struct ReplaceKeyResponse {
     pub circuit: String,
     /// The digest of the new verifying key.
     pub verifying_key: String,
+    /// The digest of the withdrawn verifying key. Absent if the circuit had no other key.
+    pub previous_verifying_key: Option<String>,
     /// A text for people.
     pub message: String,
 }

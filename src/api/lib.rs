@@ -16,6 +16,7 @@ pub mod json;
 mod open_enums;
 mod submissions;
 mod tasks;
+mod versions;
 mod webhooks;
 mod workers;
 
@@ -27,5 +28,6 @@ pub use health::*;
 pub use open_enums::*;
 pub use submissions::*;
 pub use tasks::*;
+pub use versions::*;
 pub use webhooks::*;
 pub use workers::*;

@@ -28,6 +28,10 @@ macro_rules! with_task_options {
             /// secrets.
             #[schema(example = json!({"order": "4711"}))]
             pub meta: Option<std::collections::BTreeMap<String, String>>,
+            /// The digest of the verifying key that the caller expects. The task is refused if its
+            /// circuit has another one, and is never completed under another.
+            #[schema(pattern = "^[0-9a-f]{64}$")]
+            pub verifying_key: Option<String>,
             /// Always refused, with a hint.
             #[serde(skip)]
             #[decode(refuse_webhook)]

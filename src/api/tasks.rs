@@ -45,6 +45,8 @@ pub struct TaskDocument {
     pub public_inputs: BTreeMap<String, String>,
     /// The digest of the verifying key that verified the proof.
     pub verifying_key: Option<String>,
+    /// The `verifying_key` of the submission. Absent for a task that only the archive has.
+    pub pinned_verifying_key: Option<String>,
     /// How many times the task was assigned to a worker.
     pub attempts: u32,
     /// How many attempts may fail before the task fails.

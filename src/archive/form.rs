@@ -91,7 +91,8 @@ fn from_status(word: &str) -> Option<TaskStatus> {
 }
 
 fn from_failure_kind(word: &str) -> Option<FailureKind> {
-    FailureKind::REPORTED.into_iter().find(|kind| kind.as_str() == word)
+    let mut stored = FailureKind::REPORTED.into_iter().chain([FailureKind::KeyWithdrawn]);
+    stored.find(|kind| kind.as_str() == word)
 }
 
 pub(super) const fn attempt_end(end: &AttemptEnd) -> &'static str {

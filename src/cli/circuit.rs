@@ -1,10 +1,11 @@
 //! `zkpnet circuit`: the circuits of a service, and how users add their own.
 
 mod check;
+mod history;
 mod prepare;
 mod replacement;
 
-use self::replacement::{Replaced, warn_if_unchecked};
+use self::replacement::{Replaced, warn_if_key_changed, warn_if_unchecked};
 use super::circuit_files::{CircuitFiles, check_powers};
 use super::client::{CallError, Client, EXCHANGE_TIMEOUT, circuit_path, decode, percent_encode};
 use super::export::{ExportFilesArgs, export_files};
@@ -71,6 +72,12 @@ enum CircuitCommand {
     VerifyingKey(KeyArgs),
     /// Replace a circuit's key; open tasks use the new one, finished tasks keep theirs
     ReplaceKey(ReplaceKeyArgs),
+    /// List a circuit's recent versions, and whether it can go back to each
+    History(history::HistoryArgs),
+    /// Go back to a circuit's previous version, without its files
+    #[command(after_help = "Each run without --to goes one version further back. A script that \
+                            may run again should name the version.")]
+    Rollback(history::RollbackArgs),
 }
 
 #[derive(Debug, clap::Args)]
@@ -183,6 +190,8 @@ pub(super) fn run(args: CircuitArgs) -> Result<Verdict, Failure> {
         CircuitCommand::Remove(args) => remove(&args),
         CircuitCommand::VerifyingKey(args) => verifying_key(&args),
         CircuitCommand::ReplaceKey(args) => replace_key(&args),
+        CircuitCommand::History(args) => history::list(&args),
+        CircuitCommand::Rollback(args) => history::roll_back(&args),
     }
 }
 
@@ -264,6 +273,12 @@ fn add_files(
             "one machine makes a key for development; anyone who controls that machine can forge proofs",
         );
         circuit = wait_for_key(client, &circuit_path(name))?;
+        if let Some(previous) = &added.previous_verifying_key {
+            circuit["previous_verifying_key"] = previous.as_str().into();
+        }
+    }
+    if let Some(replaced) = replaced {
+        warn_if_key_changed(replaced.verifying_key(), circuit["verifying_key"].as_str());
     }
     args.service.printer().show(&circuit, |circuit: CircuitDocument| {
         let choice = checking(&circuit).filter(|_| args.check_inputs.is_some());
@@ -338,6 +353,7 @@ fn show_circuit(args: &KeyArgs) -> Result<Verdict, Failure> {
         let facts = [
             checking(&circuit),
             circuit.version.as_ref().map(|version| format!("version {version}")),
+            circuit.verifying_key.as_ref().map(|digest| format!("verifying key {digest}")),
             circuit.constraint_digest.as_ref().map(|digest| format!("digest {digest}")),
         ];
         let facts = facts.into_iter().flatten().map(|fact| format!("\n  {}", printable(&fact)));
@@ -374,7 +390,7 @@ fn replace_key(args: &ReplaceKeyArgs) -> Result<Verdict, Failure> {
     if is_from_ceremony(&present) && args.ptau.is_none() {
         print_warning("without --ptau, the new key does not get the origin `ceremony`");
     }
-    let replaces = present.verifying_key;
+    let replaces = present.verifying_key.clone();
     if replaces.is_none() && args.zkey.is_none() {
         return Err(Failure::Usage(anyhow!("circuit {} has no key yet", args.circuit)));
     }
@@ -398,6 +414,7 @@ fn replace_key(args: &ReplaceKeyArgs) -> Result<Verdict, Failure> {
         let body = ReplaceZkeyRequest { key, replaces, ptau };
         wait_for_replacement(service, &format!("{path}/replace-key"), &body)?
     };
+    warn_if_key_changed(present.verifying_key.as_deref(), response["verifying_key"].as_str());
     service.printer().show(&response, |it: ReplaceKeyResponse| printable(&it.message))?;
     Ok(Verdict::Done)
 }

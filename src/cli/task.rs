@@ -113,6 +113,9 @@ struct OptionArgs {
     /// A label to find the task by, such as order=4711; repeat it for each one
     #[arg(long, value_parser = label, value_name = "NAME=VALUE")]
     meta: Vec<(String, String)>,
+    /// Accept a proof only for this verifying key, as `circuit show` prints it
+    #[arg(long, value_name = "DIGEST")]
+    verifying_key: Option<String>,
 }
 
 impl OptionArgs {
@@ -124,6 +127,7 @@ impl OptionArgs {
                 .map(|it| it.as_secs() + u64::from(it.subsec_nanos() > 0)),
             max_attempts: self.max_attempts.map(u64::from),
             summary: self.summary.clone(),
+            verifying_key: self.verifying_key.clone(),
             meta: (!self.meta.is_empty()).then(|| self.meta.iter().cloned().collect()),
             ..CommonOptions::default()
         }
@@ -137,6 +141,7 @@ impl OptionArgs {
             ("deadline_seconds", deadline_seconds.map(|it| it.to_string())),
             ("max_attempts", max_attempts.map(|it| it.to_string())),
             ("summary", summary),
+            ("verifying_key", self.verifying_key.clone()),
         ];
         let given = all.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?)));
         let labels = self.meta.iter().map(|(name, value)| (format!("meta.{name}"), value.clone()));
@@ -282,7 +287,7 @@ fn prove_witness(args: &ProveArgs, mut witness: WitnessFile) -> Result<Verdict, 
 }
 
 fn prove_json(args: &ProveArgs, inputs: Option<RawJson>) -> Result<Verdict, Failure> {
-    let CommonOptions { deadline_seconds, max_attempts, summary, meta, .. } =
+    let CommonOptions { deadline_seconds, max_attempts, summary, meta, verifying_key, .. } =
         args.options.options();
     let priority = args.options.priority.clone();
     let keep_inputs = args.keep_inputs;
@@ -293,6 +298,7 @@ fn prove_json(args: &ProveArgs, inputs: Option<RawJson>) -> Result<Verdict, Fail
         max_attempts,
         summary,
         meta,
+        verifying_key,
         inputs,
         ..ProveRequest::default()
     };
@@ -377,6 +383,7 @@ fn describe(task: TaskDocument) -> String {
         ("merkle_root", task.merkle_root),
         ("proof", task.proof),
         ("verifying_key", task.verifying_key),
+        ("pinned_key", task.pinned_verifying_key),
         ("worker_id", task.worker_id),
         ("attempts", Some(task.attempts.to_string())),
         ("waiting_for", task.waiting_for),

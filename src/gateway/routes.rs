@@ -46,6 +46,8 @@ pub(super) fn configure(config: &mut web::ServiceConfig) {
         .service(http::get("/api/v1/circuits/{id}/files/{kind}", forward::get))
         .service(http::post("/api/v1/circuits/{id}/replace-key", forward::idempotent_write))
         .service(http::post("/api/v1/circuits/{id}/check", forward::idempotent_write))
+        .service(http::get("/api/v1/circuits/{id}/history", forward::get))
+        .service(http::post("/api/v1/circuits/{id}/rollback", forward::idempotent_write))
         .service(put_or_delete("/api/v1/circuits/{id}/preparation"))
         .service(http::get("/api/v1/usage", forward::get))
         .service(

@@ -86,6 +86,8 @@ pub const RULES: &[(&str, &str, Permission)] = &[
     ("POST", INPUT_PATH, PROVE),
     ("POST", "/api/v1/circuits/{id}/replace-key", ADMIN),
     ("POST", "/api/v1/circuits/{id}/check", ADMIN),
+    ("GET", "/api/v1/circuits/{id}/history", READ),
+    ("POST", "/api/v1/circuits/{id}/rollback", ADMIN),
     ("PUT", "/api/v1/circuits/{id}/preparation", ADMIN),
     ("DELETE", "/api/v1/circuits/{id}/preparation", ADMIN),
     ("GET", "/api/v1/uploads/{digest}", ADMIN),

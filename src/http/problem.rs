@@ -84,6 +84,8 @@ pub enum ProblemCode {
     NoProof,
     /// The origin of the circuit's key does not suffice for this service.
     KeyNotAccepted,
+    /// The circuit does not have the verifying key that the request names. Nothing was stored.
+    KeyMismatch,
     /// The body is larger than the limit.
     BodyTooLarge,
     /// The body is not `application/json`, or is compressed.
@@ -147,6 +149,7 @@ impl ProblemCode {
             | Self::NoKeyYet
             | Self::NoProof
             | Self::KeyNotAccepted
+            | Self::KeyMismatch
             | Self::ChangeRefused => StatusCode::CONFLICT,
             Self::BodyTooLarge => StatusCode::PAYLOAD_TOO_LARGE,
             Self::UnsupportedMediaType => StatusCode::UNSUPPORTED_MEDIA_TYPE,
@@ -191,6 +194,7 @@ impl ProblemCode {
             Self::ResultsUnread => "Too many proofs are unread",
             Self::NotRetryable => "The task cannot be submitted again",
             Self::KeyNotAccepted => "The circuit's key is not accepted",
+            Self::KeyMismatch => "The circuit has another verifying key",
             Self::NoProof => "The task has no proof",
             Self::NoKeyYet => "The circuit has no key yet",
             Self::BodyTooLarge => "The body is too large",
@@ -517,6 +521,10 @@ impl From<TaskError> for Problem {
             }
             TaskError::NotRetryable(_) => Self::new(ProblemCode::NotRetryable, text),
             TaskError::KeyNotAccepted(_) => Self::new(ProblemCode::KeyNotAccepted, text),
+            TaskError::KeyMismatch(_) => Self {
+                field: Some("verifying_key".to_owned()),
+                ..Self::new(ProblemCode::KeyMismatch, text)
+            },
             TaskError::IdempotencyConflict => Self {
                 field: Some("Idempotency-Key".to_owned()),
                 ..Self::new(ProblemCode::IdempotencyConflict, text)

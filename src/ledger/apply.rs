@@ -54,6 +54,7 @@ impl Ledger {
         if let Some(circuit) = command.changed_circuit() {
             self.take_over_blobs(circuit, effects);
         }
+        self.yield_to(command, effects);
         Ok(reply)
     }
 
@@ -218,6 +219,10 @@ impl Ledger {
                 self.set_circuit_field(id, field, effects)
             }
             Command::PutCircuit(put) => self.put_circuit(put, effects),
+            Command::RollBack(rollback) => {
+                self.advance_now(rollback.at);
+                self.roll_back(rollback, effects)
+            }
             Command::CheckedKey(checked) => self.take_checked_key(checked, effects),
             Command::DemoteKey { verifying_key } => self.demote_key(*verifying_key, effects),
             Command::RemoveCircuit(circuit) => self.remove_circuit(circuit, effects),
@@ -468,6 +473,7 @@ impl Ledger {
         // Unless the signals come with the proof, the task has fixed their number.
         let is_right = |key: &Circuit| {
             key.verifying_key == result.verifying_key
+                && task.pinned_key.is_none_or(|pinned| pinned == result.verifying_key)
                 && (key.public_inputs as usize == result.public_inputs.len()
                     || !task.circuit.conventions().proof_has_signals)
         };

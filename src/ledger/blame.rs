@@ -33,7 +33,10 @@ impl FailureKind {
             Self::WitnessUnsatisfied | Self::GeneratorFailed if is_witness_checked => Owner::Worker,
             Self::WitnessUnsatisfied | Self::WitnessOrKeyWrong => Owner::Input,
             Self::GeneratorFailed | Self::CircuitUnusable => Owner::Circuit,
-            Self::InputUnreadable | Self::FileUnavailable | Self::InputsLost => Owner::Cluster,
+            Self::InputUnreadable
+            | Self::FileUnavailable
+            | Self::InputsLost
+            | Self::KeyWithdrawn => Owner::Cluster,
             Self::ProverPanicked
             | Self::ProverError
             | Self::InvalidProof

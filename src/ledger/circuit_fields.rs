@@ -82,6 +82,16 @@ impl Ledger {
         effects.touched.insert(RecordKey::CircuitFields(id.clone()));
     }
 
+    /// Lets a version of earlier rules take the JSON that it took before it was replaced.
+    pub(super) fn take_json_without_known_inputs(&mut self, id: &CircuitId, effects: &mut Effects) {
+        let Some(fields) = self.circuit_fields.get_mut(id) else { return };
+        fields.retain(|field| *field != CircuitField::NeedsKnownInputs);
+        if fields.is_empty() {
+            self.circuit_fields.remove(id);
+        }
+        effects.touched.insert(RecordKey::CircuitFields(id.clone()));
+    }
+
     pub(super) fn forget_circuit_fields(&mut self, id: &CircuitId, effects: &mut Effects) {
         if self.circuit_fields.remove(id).is_some() {
             effects.touched.insert(RecordKey::CircuitFields(id.clone()));

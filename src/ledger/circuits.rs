@@ -29,6 +29,7 @@ impl Ledger {
         if !self.may_forget_circuit(id) {
             return Err(Rejection::CircuitInUse("the archive does not have its key yet".into()));
         }
+        self.forget_revisions(id, effects);
         if self.rules.has_circuit_versions() {
             self.spread_unkept(id, effects);
             self.retire(id, effects);
@@ -95,7 +96,7 @@ impl Ledger {
     }
 
     /// Makes another key the circuit's current one. Tasks that are being proved with the old key
-    /// are requeued, which uses up no attempt.
+    /// are requeued, which uses up no attempt. Those that name the old key fail.
     pub(super) fn replace_key(
         &mut self,
         replaced: Digest,
@@ -120,8 +121,12 @@ impl Ledger {
         }
         self.check_key_count(&circuit.id)?;
         let former = known.clone();
+        if self.rules.keeps_revisions() {
+            self.note_withdrawal(&former, effects);
+        }
         self.keep_former(former, effects);
         self.put_in_force(circuit, effects);
+        self.fail_withdrawn(effects);
         // Tasks of former versions keep their own keys.
         let after = self.current_after(&circuit.id);
         let is_of_circuit = |id: &TaskId| {

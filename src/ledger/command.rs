@@ -10,9 +10,12 @@ use super::ids::{
     UnixMillis, WorkerId,
 };
 use super::labels::Labels;
-use super::record::{ApiKey, ArchivePolicy, Circuit, CircuitField, Policy, Quota, UserCircuit};
+use super::record::{
+    ApiKey, ArchivePolicy, Circuit, CircuitField, KeyLabel, Policy, Quota, UserCircuit,
+};
 use super::rules::RulesVersion;
 use super::task::{Checked, FailureCause, InputTag, Priority};
+use super::version_name::VersionName;
 use super::webhooks::WebhookCommand;
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -214,6 +217,8 @@ pub enum Command {
     /// Adds a user's circuit, or moves its name to a new version. A majority of the coordinators
     /// has its files. Repeating it is harmless.
     PutCircuit(Box<PutCircuit>),
+    /// Returns a user's circuit to a kept version. Repeating it is harmless.
+    RollBack(Box<Rollback>),
     /// Gives the origin `dev` to a key with which anyone can forge proofs.
     DemoteKey {
         verifying_key: Digest,
@@ -283,6 +288,7 @@ impl Command {
             Self::RegisterCircuit(circuit) | Self::ReplaceKey { circuit, .. } => Some(&circuit.id),
             Self::PutCircuit(put) => Some(&put.circuit.id),
             Self::CheckedKey(checked) => Some(&checked.change.key()?.id),
+            Self::RollBack(rollback) => Some(&rollback.circuit),
             Self::RemoveCircuit(id) => Some(id),
             _ => None,
         }
@@ -356,6 +362,17 @@ pub enum PreparationCommand {
     Finish { job: PreparationJob, points: Digest },
     /// No coordinator has the points, so they are made again.
     Lose { circuit: CircuitId, points: Digest },
+}
+
+/// The leader has judged the two keys, so the ledger refuses if either has changed since.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Rollback {
+    pub circuit: CircuitId,
+    pub from: VersionName,
+    pub from_key: Option<KeyLabel>,
+    pub to: VersionName,
+    pub to_key: KeyLabel,
+    pub at: UnixMillis,
 }
 
 /// A version of a user's circuit.
@@ -451,6 +468,8 @@ pub struct TaskOptions {
     /// See [`Task::keeps_inputs`](super::Task::keeps_inputs). The leader clears this if the
     /// circuit's owner has chosen so.
     pub keeps_inputs: bool,
+    /// See [`Task::pinned_key`](super::Task::pinned_key).
+    pub pinned_key: Option<Digest>,
 }
 
 impl Default for TaskOptions {
@@ -462,6 +481,7 @@ impl Default for TaskOptions {
             summary: None,
             labels: Labels::default(),
             keeps_inputs: true,
+            pinned_key: None,
         }
     }
 }

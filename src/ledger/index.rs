@@ -220,6 +220,8 @@ pub(super) struct Indices {
     pub(super) leased: BTreeMap<WorkerId, BTreeSet<TaskId>>,
     /// Open tasks that have a deadline.
     pub(super) deadlines: BTreeSet<(UnixMillis, TaskId)>,
+    /// Open tasks that name a verifying key, by circuit and that key, with their sequence numbers.
+    pub(super) pinned: BTreeMap<(CircuitId, Digest), BTreeSet<(u64, TaskId)>>,
     /// Finished tasks, oldest first.
     pub(super) finished: BTreeSet<(UnixMillis, TaskId)>,
     /// Finished tasks that were cancelled, or failed because their deadline passed.
@@ -297,6 +299,10 @@ impl Indices {
         if task.is_open() {
             self.open_tasks += 1;
             self.of_circuits.open.insert(task);
+            if let Some(key) = task.pinned_key {
+                let pinned = self.pinned.entry((task.circuit.clone(), key)).or_default();
+                pinned.insert((task.sequence, task.id));
+            }
             self.open_input_bytes += u64::from(task.input_bytes);
             let usage = self.usage.entry(task.tenant).or_default();
             usage.open_tasks += 1;
@@ -333,6 +339,10 @@ impl Indices {
         if task.is_open() {
             self.open_tasks -= 1;
             self.of_circuits.open.remove(task);
+            if let Some(key) = task.pinned_key {
+                let group = (task.circuit.clone(), key);
+                remove_from_set(&mut self.pinned, &group, &(task.sequence, task.id));
+            }
             self.open_input_bytes -= u64::from(task.input_bytes);
             if let Some(usage) = self.usage.get_mut(&task.tenant) {
                 usage.open_tasks -= 1;

@@ -57,7 +57,7 @@ impl Ledger {
             self.check_task(task)?;
         }
         self.check_identities()?;
-        if let Some(problem) = self.deletion_problem() {
+        if let Some(problem) = self.deletion_problem().or_else(|| self.history_problem()) {
             return Err(InvariantViolation::Identity(problem));
         }
         if let Some(problem) = self.outbox_problem() {

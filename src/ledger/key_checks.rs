@@ -48,15 +48,25 @@ impl Ledger {
             KeyChange::Replace { replaced, .. } => self.replace_key(*replaced, key, effects),
             KeyChange::Relabel(_) => self.relabel_current(key, report, effects),
         }?;
+        // A new version may just have come with the wrong `.ptau`, which says nothing of its key.
+        let is_refuted = report.remark.is_some() && matches!(change, KeyChange::Relabel(_));
+        if is_refuted || &*key.key_origin == Circuit::DEV {
+            let is_same = |kept: &Circuit| kept.place_of_former() == key.place_of_former();
+            self.lower_kept(&is_same, &key.key_origin, report.remark.as_deref(), effects);
+        }
+        self.record_check(key, report.clone(), effects);
+        Ok(Reply::Done)
+    }
+
+    pub(super) fn record_check(&mut self, key: &Circuit, report: KeyReport, effects: &mut Effects) {
         let check = KeyCheck {
             circuit: key.id.clone(),
             key: key.proving_key,
             constraints: key.constraint_digest,
             origin: key.key_origin.clone(),
-            report: report.clone(),
+            report,
         };
         self.put_blob(BlobRecord::KeyCheck(Box::new(check)), effects);
-        Ok(Reply::Done)
     }
 
     /// The current keys of other circuits keep their origin until they are checked themselves.
@@ -91,7 +101,9 @@ impl Ledger {
     /// Gives the origin `dev` to every circuit with this verifying key.
     pub(super) fn demote_key(&mut self, verifying_key: Digest, effects: &mut Effects) -> Decision {
         require(self.rules.demotes_keys())?;
-        self.relabel(&|key| key.verifying_key == verifying_key, Circuit::DEV, effects);
+        let is_meant = |key: &Circuit| key.verifying_key == verifying_key;
+        self.relabel(&is_meant, Circuit::DEV, effects);
+        self.lower_kept(&is_meant, Circuit::DEV, None, effects);
         self.forget_outdated_checks(effects);
         Ok(Reply::Done)
     }

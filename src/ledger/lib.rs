@@ -40,6 +40,7 @@ mod history;
 mod ids;
 mod index;
 mod invariants;
+mod kept_versions;
 mod key_checks;
 mod labels;
 mod loss;
@@ -49,6 +50,7 @@ mod not_kept;
 mod outcome;
 mod pace;
 mod pacing;
+mod pins;
 mod placement;
 mod preparations;
 mod programs;
@@ -57,6 +59,8 @@ mod record;
 mod replays;
 mod restore;
 mod retry;
+mod revisions;
+mod rollback;
 mod room;
 mod rules;
 mod shares;
@@ -72,6 +76,7 @@ mod tenants;
 mod time;
 mod turns;
 mod unread;
+mod version_name;
 mod versions;
 mod webhooks;
 mod work;
@@ -90,7 +95,7 @@ pub use candidates::{CircuitPause, FleetMember};
 pub use claims::Recall;
 pub use command::{
     BlobCommand, CheckedKey, Command, KeyChange, NewTask, PreparationCommand, ProvenResult,
-    PutCircuit, TaskOptions,
+    PutCircuit, Rollback, TaskOptions,
 };
 pub use conventions::Conventions;
 pub use digest::{Digest, DigestError};
@@ -115,6 +120,7 @@ pub use record::{
     Policy, Quota, Record, RecordKey, SignOuts, Tenant, TimeGap, UserCircuit, WORKER_CAPACITY_MAX,
     Worker, WorkerState,
 };
+pub use record::{Gone, KeptVersion, KeyLabel, Revision, RevisionState};
 pub use replays::MISMATCHES_MAX;
 pub use restore::RestoreError;
 pub use room::InputBytes;
@@ -125,6 +131,7 @@ pub use task::{
     AttemptEnd, AttemptRecord, Checked, FailureCause, FailureKind, FailureReason, InputTag, Lease,
     Priority, Task, TaskState, TaskStatus, Timings,
 };
+pub use version_name::{VersionName, VersionNameError};
 pub use versions::Needs;
 pub use webhooks::{
     Delivery, DeliveryId, MessageId, SendReport, SendResult, SigningSecret, TaskEnd, Webhook,

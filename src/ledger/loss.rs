@@ -5,7 +5,7 @@ use super::blob_records::{BlobKey, BlobRecord, LostBlob};
 use super::digest::Digest;
 use super::ids::{CircuitId, TaskId};
 use super::outcome::{Effects, Rejection};
-use super::record::{Circuit, Policy, UserCircuit};
+use super::record::{Circuit, Gone, KeptVersion, Policy, UserCircuit};
 use super::state::Ledger;
 use super::task::{FailureCause, FailureKind, FailureReason, Task};
 use std::collections::BTreeSet;
@@ -19,6 +19,8 @@ impl Ledger {
     /// then.
     pub(super) fn accept_loss(&mut self, blobs: &[Digest], effects: &mut Effects) {
         let blobs: BTreeSet<Digest> = blobs.iter().copied().collect();
+        let is_incomplete = |kept: &KeptVersion| kept.digests().any(|file| blobs.contains(&file));
+        self.give_up_kept(&is_incomplete, Gone::Lost, effects);
         let users = self.users_of_blobs(|digest| blobs.contains(&digest));
         let affected: Vec<_> = self.tasks_needing(&blobs).take(Policy::SWEEP_MAX).collect();
         for (id, digest) in affected {

@@ -104,10 +104,26 @@ impl Ledger {
     }
 
     /// The files and keys of the current circuits, and of former versions with open tasks.
-    pub(super) fn circuit_blobs(&self) -> impl Iterator<Item = CircuitBlob<'_>> {
+    pub(super) fn blobs_in_use(&self) -> impl Iterator<Item = CircuitBlob<'_>> {
         let former = || self.former_versions_in_use();
         let circuits = self.user_circuits.values().chain(former().map(|it| &it.circuit));
         let keys = self.circuits.values().chain(former().filter_map(|it| it.key.as_ref()));
+        self.blobs_of(circuits, keys)
+    }
+
+    /// [`Self::blobs_in_use`], and those of kept versions.
+    pub(super) fn circuit_blobs(&self) -> impl Iterator<Item = CircuitBlob<'_>> {
+        let circuits = self.kept_versions().map(|kept| &kept.circuit);
+        let kept = self.blobs_of(circuits, self.kept_versions().map(|kept| &kept.key));
+        // `users_of_blobs` names the last user, and that should be one in use.
+        kept.chain(self.blobs_in_use())
+    }
+
+    fn blobs_of<'a>(
+        &'a self,
+        circuits: impl Iterator<Item = &'a UserCircuit>,
+        keys: impl Iterator<Item = &'a Circuit>,
+    ) -> impl Iterator<Item = CircuitBlob<'a>> {
         let keys = keys.map(|key: &Circuit| CircuitBlob {
             circuit: &key.id,
             id: BlobId::key_of(&key.id, key.proving_key),
@@ -123,11 +139,24 @@ impl Ledger {
         keys.chain(files)
     }
 
-    /// What the tenant stores: the files, keys and prepared points of its circuits, its unused
-    /// uploads, and the inputs of its open tasks. This is the total that its quota limits.
+    /// What the tenant stores: the files, keys and prepared points of its circuits, their kept
+    /// versions, its unused uploads, and the inputs of its open tasks. Its quota limits this total.
     #[must_use]
     pub fn stored_bytes(&self, tenant: TenantId) -> u64 {
-        let files = self.stored_files(Some(tenant)).into_values();
+        self.bytes_with(tenant, self.circuit_blobs())
+    }
+
+    /// [`Self::stored_bytes`] without the kept versions, which would make room.
+    pub(super) fn bytes_in_use(&self, tenant: TenantId) -> u64 {
+        self.bytes_with(tenant, self.blobs_in_use())
+    }
+
+    fn bytes_with<'a>(
+        &self,
+        tenant: TenantId,
+        blobs: impl Iterator<Item = CircuitBlob<'a>>,
+    ) -> u64 {
+        let files = self.stored_files(Some(tenant), blobs).into_values();
         files.fold(self.input_bytes_of(tenant), u64::saturating_add)
     }
 
@@ -136,7 +165,7 @@ impl Ledger {
     pub fn stored_bytes_of_all(&self) -> BTreeMap<TenantId, u64> {
         let tenants = self.tenants.keys().copied().chain([TenantId::DEFAULT]);
         let mut all: BTreeMap<_, _> = tenants.map(|id| (id, self.input_bytes_of(id))).collect();
-        for ((tenant, ..), bytes) in self.stored_files(None) {
+        for ((tenant, ..), bytes) in self.stored_files(None, self.circuit_blobs()) {
             let sum = all.entry(tenant).or_default();
             *sum = sum.saturating_add(bytes);
         }
@@ -150,10 +179,14 @@ impl Ledger {
 
     /// The files that count for one tenant, or for each. Since version 6 of the rules a file counts
     /// once. Earlier versions count it for each use, which the number in the key tells apart.
-    fn stored_files(&self, tenant: Option<TenantId>) -> BTreeMap<(TenantId, Digest, usize), u64> {
+    fn stored_files<'a>(
+        &self,
+        tenant: Option<TenantId>,
+        blobs: impl Iterator<Item = CircuitBlob<'a>>,
+    ) -> BTreeMap<(TenantId, Digest, usize), u64> {
         let counts_once = self.rules.records_blobs();
         let is_asked = |blob: &CircuitBlob<'_>| tenant.is_none_or(|it| it == blob.circuit.tenant());
-        let used = self.circuit_blobs().filter(is_asked);
+        let used = blobs.filter(is_asked);
         let used = used.filter_map(|it| Some((it.circuit.tenant(), it.id.digest, it.bytes?)));
         let uploads = [Purpose::Upload, Purpose::Uploaded].into_iter();
         let uploads = uploads.flat_map(|purpose| self.blobs.staged_for(purpose, tenant));
@@ -190,7 +223,7 @@ impl Ledger {
         tenant: TenantId,
         files: impl IntoIterator<Item = (Digest, u64)>,
     ) -> Result<(), Rejection> {
-        let stored = self.stored_files(Some(tenant));
+        let stored = self.stored_files(Some(tenant), self.blobs_in_use());
         let more = files.into_iter().map(|(digest, bytes)| {
             bytes.saturating_sub(stored.get(&(tenant, digest, 0)).copied().unwrap_or(0))
         });

@@ -109,6 +109,16 @@ pub enum Rejection {
     BlobLost(Digest),
     #[error("the tenant has open tasks ({open_tasks})")]
     TenantBusy { open_tasks: u64 },
+    #[error(
+        "circuit {} has the verifying key {present}, and not the one that the request names",
+        circuit.name()
+    )]
+    OtherKey { circuit: CircuitId, present: Digest },
+    #[error(
+        "circuit {} has no key yet, so it lacks the verifying key that the request names",
+        .0.name()
+    )]
+    NoKeyToPin(CircuitId),
 }
 
 impl Rejection {
@@ -143,6 +153,7 @@ impl Rejection {
             Self::BlobUnknown => "blob_unknown",
             Self::BlobLost(_) => "blob_lost",
             Self::TenantBusy { .. } => "tenant_busy",
+            Self::OtherKey { .. } | Self::NoKeyToPin(_) => "key_mismatch",
         }
     }
 }

@@ -1,6 +1,6 @@
 //! The records of which the ledger consists on disk and in snapshots, and the data in them.
 
-use super::blob_records::{BlobKey, BlobRecord};
+use super::blob_records::{BlobKey, BlobRecord, KeyReport, Preparation};
 use super::digest::Digest;
 use super::history::ChangeId;
 use super::ids::{
@@ -9,6 +9,7 @@ use super::ids::{
 };
 use super::rules::RulesVersion;
 use super::task::Task;
+use super::version_name::VersionName;
 use super::webhooks::{Delivery, DeliveryId, Webhook};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -35,6 +36,11 @@ pub struct Circuit {
 impl Circuit {
     /// The origin of a key with which its maker, or anyone, can forge proofs.
     pub(super) const DEV: &str = "dev";
+
+    #[must_use]
+    pub fn label(&self) -> KeyLabel {
+        KeyLabel { verifying_key: self.verifying_key, origin: self.key_origin.clone() }
+    }
 
     /// Where the ledger keeps the circuit after its key was replaced: the digest of the verifying
     /// key, with the tenant's number added. Two tenants can have the same key.
@@ -192,6 +198,60 @@ impl FormerVersion {
     }
 }
 
+/// An entry in the history of a user's circuit: one version with one key.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Revision {
+    pub circuit: CircuitId,
+    /// The order of the circuit's entries.
+    pub number: u64,
+    pub version: VersionName,
+    /// The version that this one followed when it was added. After `replace-key`, it is its own.
+    pub previous: Option<VersionName>,
+    /// The verifying key that the circuit had before this entry.
+    pub replaced_key: Option<Digest>,
+    /// When it became the current one. `None` if that was under earlier rules.
+    pub at: Option<UnixMillis>,
+    pub state: RevisionState,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum RevisionState {
+    Current,
+    Kept(Box<KeptVersion>),
+    Gone(KeyLabel, Gone),
+}
+
+/// Why a circuit cannot go back to a version.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Gone {
+    /// `replace-key` has withdrawn its key, from this circuit or from another of its tenant.
+    Withdrawn,
+    /// The loss of one of its files was accepted.
+    Lost,
+    /// Its files have made room.
+    Displaced,
+}
+
+/// All that a circuit needs to go back to a version. The coordinators keep its files and its key.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KeptVersion {
+    pub circuit: UserCircuit,
+    pub key: Circuit,
+    /// What the check of the key has found, if one was recorded.
+    pub report: Option<KeyReport>,
+    /// Whether it had [`CircuitField::NeedsKnownInputs`].
+    pub needs_known_inputs: bool,
+    /// The points are not kept, but made again.
+    pub preparation: Option<Preparation>,
+}
+
+/// Which key a circuit has, and how far it can be trusted.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KeyLabel {
+    pub verifying_key: Digest,
+    pub origin: Box<str>,
+}
+
 /// The most leases that a worker may hold.
 pub const WORKER_CAPACITY_MAX: u32 = 1024;
 
@@ -341,6 +401,12 @@ pub enum RecordKey {
     SignOuts(KeyId),
     CircuitFields(CircuitId),
     CircuitOfKey(KeyId),
+    /// An entry of a circuit's history, by [`Revision::number`].
+    Revision(CircuitId, u64),
+    /// The name of a [`Self::CircuitVersion`].
+    VersionName(CircuitId, u64),
+    /// A [`Self::FormerKey`] that `replace-key` has withdrawn.
+    WithdrawnKey(Digest),
 }
 
 /// See [`RecordKey::Meta`].
@@ -412,6 +478,10 @@ pub enum Record {
     CircuitFields(CircuitId, Vec<CircuitField>),
     /// The only circuit that an API key can prove. This stays if the circuit is removed.
     CircuitOfKey(KeyId, CircuitId),
+    Revision(Revision),
+    /// The name of a version of earlier rules is not stored, but follows from its record.
+    VersionName(CircuitId, u64, VersionName),
+    WithdrawnKey(Digest),
 }
 
 impl Record {
@@ -439,6 +509,11 @@ impl Record {
             Self::SignOuts(ended) => RecordKey::SignOuts(ended.key),
             Self::CircuitFields(id, _) => RecordKey::CircuitFields(id.clone()),
             Self::CircuitOfKey(key, _) => RecordKey::CircuitOfKey(*key),
+            Self::Revision(revision) => {
+                RecordKey::Revision(revision.circuit.clone(), revision.number)
+            }
+            Self::VersionName(id, after, _) => RecordKey::VersionName(id.clone(), *after),
+            Self::WithdrawnKey(place) => RecordKey::WithdrawnKey(*place),
         }
     }
 }

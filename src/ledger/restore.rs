@@ -75,6 +75,16 @@ impl Ledger {
             RecordKey::CircuitOfKey(key) => {
                 Some(Record::CircuitOfKey(*key, self.circuits_of_keys.get(key)?.clone()))
             }
+            RecordKey::Revision(id, number) => {
+                self.revisions.get(id)?.get(number).cloned().map(Record::Revision)
+            }
+            RecordKey::VersionName(id, after) => {
+                let name = self.version_names.get(&(id.clone(), *after))?;
+                Some(Record::VersionName(id.clone(), *after, *name))
+            }
+            RecordKey::WithdrawnKey(place) => {
+                self.withdrawn_keys.get(place).copied().map(Record::WithdrawnKey)
+            }
         }
     }
 
@@ -105,6 +115,7 @@ impl Ledger {
             .chain(self.deleted_tenants.values().cloned().map(Record::DeletedTenant))
             .chain(self.sign_outs.values().cloned().map(Record::SignOuts))
             .chain(fields.chain(of_keys).filter_map(|key| self.record(&key)))
+            .chain(self.history_records())
     }
 
     /// Builds a ledger from its records, in any order. Without records, the result is a new ledger.
@@ -173,6 +184,14 @@ impl Ledger {
             Record::SignOuts(ended) => self.sign_outs.insert(ended.key, ended).is_none(),
             Record::CircuitFields(id, all) => self.circuit_fields.insert(id, all).is_none(),
             Record::CircuitOfKey(key, id) => self.circuits_of_keys.insert(key, id).is_none(),
+            Record::Revision(revision) => {
+                let history = self.revisions.entry(revision.circuit.clone()).or_default();
+                history.insert(revision.number, revision).is_none()
+            }
+            Record::VersionName(id, after, name) => {
+                self.version_names.insert((id, after), name).is_none()
+            }
+            Record::WithdrawnKey(place) => self.withdrawn_keys.insert(place),
         };
         if is_new { Ok(()) } else { Err(RestoreError::Duplicate(key)) }
     }

@@ -91,6 +91,8 @@ impl RulesVersion {
         9 makes_room_for_labels,
         /// An owner's choice holds for all tags of a circuit, and JSON needs known inputs.
         9 has_safe_circuits,
+        /// A circuit has a history, and keeps replaced versions so that it can go back to them.
+        9 keeps_revisions,
         /// Every worker reads all files of circuits. Before, the oldest workers got only some.
         9 has_no_old_workers,
         /// No member can run a release whose newest rules are 8.

@@ -8,14 +8,15 @@ use super::ids::{CircuitId, KeyId, TaskId, TenantId, WebhookId, WorkerId};
 use super::index::Indices;
 use super::pace::Paces;
 use super::record::{
-    ApiKey, Circuit, CircuitField, CircuitVersion, DeletedTenant, Meta, Outbox, SignOuts, Tenant,
-    TimeGap, UserCircuit, Worker,
+    ApiKey, Circuit, CircuitField, CircuitVersion, DeletedTenant, Meta, Outbox, Revision, SignOuts,
+    Tenant, TimeGap, UserCircuit, Worker,
 };
 use super::rules::RulesVersion;
 use super::shares::Shares;
 use super::task::Task;
+use super::version_name::VersionName;
 use super::webhooks::{Delivery, DeliveryId, Webhook};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The replicated state machine. See the documentation of the module.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -34,6 +35,11 @@ pub struct Ledger {
     pub(super) user_circuits: BTreeMap<CircuitId, UserCircuit>,
     /// The versions of users' circuits, by name and [`CircuitVersion::after`].
     pub(super) versions: BTreeMap<CircuitId, BTreeMap<u64, CircuitVersion>>,
+    pub(super) version_names: BTreeMap<(CircuitId, u64), VersionName>,
+    /// The histories of users' circuits, by name and [`Revision::number`].
+    pub(super) revisions: BTreeMap<CircuitId, BTreeMap<u64, Revision>>,
+    /// The places in `former_keys` of the users' keys that `replace-key` has withdrawn.
+    pub(super) withdrawn_keys: BTreeSet<Digest>,
     /// The tenants that were added. The first tenant is here only if it has a quota.
     pub(super) tenants: BTreeMap<TenantId, Tenant>,
     pub(super) deleted_tenants: BTreeMap<TenantId, DeletedTenant>,

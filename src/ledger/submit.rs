@@ -132,6 +132,7 @@ impl Ledger {
             && task.summary == options.summary
             && task.priority == options.priority
             && task.labels == options.labels
+            && task.pinned_key == options.pinned_key
             && task.deadline == options.deadline_ms.map(|after| task.created_at.plus(after))
             && options.max_attempts.is_none_or(|max_attempts| max_attempts == task.max_attempts)
     }
@@ -156,6 +157,7 @@ impl Ledger {
         if is_changed || !is_visible {
             return Err(Rejection::CircuitUnknown);
         }
+        self.check_pin(&new.circuit, new.options.pinned_key)?;
         self.check_not_lost(&new.circuit)
     }
 
@@ -177,6 +179,7 @@ impl Ledger {
             sequence: self.meta.sequence,
             public_inputs: new.public_inputs.clone(),
             program: with_program.map(|circuit| circuit.constraints.digest),
+            pinned_key: options.pinned_key,
             checked: new.checked,
             keeps_inputs: options.keeps_inputs,
             secret_outputs: new.secret_outputs,

@@ -184,6 +184,8 @@ pub struct Task {
     pub public_inputs: Vec<Digest>,
     /// The digest of the circuit's constraints, if the task needs a witness program for them.
     pub program: Option<Digest>,
+    /// The digest of the only verifying key under which the task may be completed.
+    pub pinned_key: Option<Digest>,
     /// `None` for a Merkle task, and for one that was accepted under earlier rules.
     pub checked: Option<Checked>,
     /// Whether every coordinator can open the input. Otherwise only the leader that accepted it
@@ -236,6 +238,7 @@ impl Task {
             circuit,
             public_inputs: Vec::new(),
             program: None,
+            pinned_key: None,
             checked: None,
             keeps_inputs: true,
             secret_outputs: None,
@@ -343,6 +346,8 @@ pub enum FailureKind {
     FileUnavailable,
     /// The inputs were not kept, and no leader holds their key any more.
     InputsLost,
+    /// `replace-key` has withdrawn the verifying key that the task names.
+    KeyWithdrawn,
 }
 
 impl FailureKind {
@@ -363,7 +368,8 @@ impl FailureKind {
     /// Whether another attempt cannot help.
     #[must_use]
     pub const fn is_permanent(self) -> bool {
-        matches!(self, Self::InputUnreadable | Self::InputsLost) || self.is_verdict()
+        matches!(self, Self::InputUnreadable | Self::InputsLost | Self::KeyWithdrawn)
+            || self.is_verdict()
     }
 
     /// The name in the API.
@@ -381,6 +387,7 @@ impl FailureKind {
             Self::WitnessOrKeyWrong => "witness_or_key_wrong",
             Self::FileUnavailable => "file_unavailable",
             Self::InputsLost => "inputs_lost",
+            Self::KeyWithdrawn => "key_withdrawn",
         }
     }
 }

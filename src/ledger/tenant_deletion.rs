@@ -132,6 +132,7 @@ impl Ledger {
                 }
                 Some(Leftover::Circuit(id)) => {
                     self.take_circuit(&id, effects);
+                    self.forget_revisions(&id, effects);
                     self.forget_circuit_fields(&id, effects);
                     effects.events.push(Event::CircuitRemoved(id));
                     has_freed_files = true;
@@ -175,6 +176,9 @@ impl Ledger {
         for place in keys {
             self.former_keys.remove(&place);
             effects.touched.insert(RecordKey::FormerKey(place));
+            if self.withdrawn_keys.remove(&place) {
+                effects.touched.insert(RecordKey::WithdrawnKey(place));
+            }
         }
         lost.into_iter().for_each(|digest| self.drop_blob(BlobKey::Lost(digest), effects));
         if is_last_step {
@@ -253,6 +257,7 @@ impl Ledger {
 fn owner_of(command: &Command) -> Option<TenantId> {
     match command {
         Command::PutCircuit(put) => Some(put.circuit.id.tenant()),
+        Command::RollBack(rollback) => Some(rollback.circuit.tenant()),
         Command::CheckedKey(checked) => Some(checked.change.key()?.id.tenant()),
         Command::ReplaceKey { circuit, .. } => Some(circuit.id.tenant()),
         _ => None,

@@ -196,14 +196,14 @@ impl Ledger {
         self.check_stored_bytes(tenant, input_bytes)
     }
 
-    /// Whether the tenant may store this many more bytes.
+    /// Whether the tenant may store this many more bytes. Its kept versions would make room.
     ///
     /// # Errors
     /// Names the tenant's quota.
     pub fn check_stored_bytes(&self, tenant: TenantId, more: u64) -> Result<(), Rejection> {
         let quota = self.tenants.get(&tenant).and_then(|tenant| tenant.quota.stored_bytes_max);
         match quota {
-            Some(limit) if self.stored_bytes(tenant).saturating_add(more) > limit => {
+            Some(limit) if self.bytes_in_use(tenant).saturating_add(more) > limit => {
                 Err(Rejection::LimitReached { what: LimitedResource::TenantBytes, limit })
             }
             _ => Ok(()),

@@ -13,6 +13,7 @@ use super::task::{FailureReason, Task, TaskState};
 impl Ledger {
     pub(super) fn sweep(&mut self, effects: &mut Effects) {
         self.fail_overdue(effects);
+        self.fail_withdrawn(effects);
         self.forget_finished(effects);
         self.forget_lost_workers(effects);
         self.sweep_outbox(effects);
@@ -30,6 +31,7 @@ impl Ledger {
         let overdue = self.index.deadlines.first().map(|(deadline, _)| *deadline);
         if self.is_outbox_sweep_due()
             || self.is_delivery_sweep_due()
+            || self.task_without_its_key().is_some()
             || self.tenant_to_clear().is_some()
         {
             return Some(UnixMillis(0));
@@ -243,6 +245,7 @@ impl Ledger {
         self.take_back_gaps(back_ms);
         self.redate_deliveries(to, back_ms, effects);
         self.redate_blobs(to, effects);
+        self.redate_revisions(to, effects);
         self.redate_deletions(to, effects);
         self.index = self.indices_of_records();
         self.rebuild_turns();

@@ -2,18 +2,21 @@
 //!
 //! A task belongs to the version that had its circuit's name when it was submitted. So a version is
 //! a range of sequence numbers, and moving a name changes no task. A former version keeps its files
-//! while it has open tasks, and its description while any task may be read.
+//! while it has open tasks, and its description while any task may be read. `kept_versions` may
+//! keep the files longer.
 
 use super::command::PutCircuit;
 use super::ids::CircuitId;
 use super::outcome::{Decision, Effects, Event, LimitedResource, Rejection, Reply};
 use super::programs::WitnessProgram;
 use super::record::{
-    Circuit, CircuitVersion, FormerVersion, OutboxItem, Policy, RecordKey, UserCircuit, Worker,
+    Circuit, CircuitVersion, FormerVersion, OutboxItem, Policy, RecordKey, Revision, UserCircuit,
+    Worker,
 };
 use super::state::Ledger;
 use super::submit::public_signals_max;
 use super::task::{Task, TaskState};
+use super::version_name::VersionName;
 use std::collections::BTreeMap;
 
 /// The most memory for the descriptions and keys of all versions, in bytes.
@@ -22,7 +25,7 @@ const VERSION_BYTES_MAX: u64 = 256 << 20;
 impl Ledger {
     /// Adds a user's circuit, or moves its name to a new version.
     pub(super) fn put_circuit(&mut self, put: &PutCircuit, effects: &mut Effects) -> Decision {
-        let PutCircuit { circuit: new, key, public_signals, needs_newer_worker, replace } = put;
+        let PutCircuit { circuit: new, key, replace, .. } = put;
         self.check_form_of(put)?;
         let (known, known_key) = (self.user_circuits.get(&new.id), self.circuits.get(&new.id));
         if known == Some(new)
@@ -32,13 +35,7 @@ impl Ledger {
         }
         match known {
             Some(_) if !replace => return Err(Rejection::CircuitConflict),
-            Some(_)
-                if known_key.is_none()
-                    && self.has_open_tasks(&new.id, self.current_after(&new.id), u64::MAX) =>
-            {
-                return Err(Rejection::CircuitInUse("open tasks wait for its key".into()));
-            }
-            Some(_) => self.check_key_count(&new.id)?,
+            Some(_) => self.check_replaceable(&new.id)?,
             None => {
                 self.check_count(self.user_circuits.keys(), &new.id, Policy::USER_CIRCUITS_MAX)?;
                 self.check_count(self.circuits.keys(), &new.id, Policy::CIRCUITS_MAX)?;
@@ -56,6 +53,30 @@ impl Ledger {
             self.check_stored_bytes(new.id.tenant(), more)?;
         }
         self.check_room_for_version(put)?;
+        let keeps = self.rules.keeps_revisions();
+        let revision = keeps.then(|| self.next_revision(&new.id, new.fingerprint(), effects));
+        self.install_version(put, revision, effects);
+        Ok(Reply::Done)
+    }
+
+    /// Checks that the name may move to another version.
+    pub(super) fn check_replaceable(&self, id: &CircuitId) -> Result<(), Rejection> {
+        if !self.circuits.contains_key(id)
+            && self.has_open_tasks(id, self.current_after(id), u64::MAX)
+        {
+            return Err(Rejection::CircuitInUse("open tasks wait for its key".into()));
+        }
+        self.check_key_count(id)
+    }
+
+    /// Makes a version the current one. Earlier rules give it no entry in a history.
+    pub(super) fn install_version(
+        &mut self,
+        put: &PutCircuit,
+        revision: Option<Revision>,
+        effects: &mut Effects,
+    ) {
+        let PutCircuit { circuit: new, key, public_signals, needs_newer_worker, .. } = put;
         if self.user_circuits.contains_key(&new.id) {
             self.retire(&new.id, effects);
         }
@@ -74,8 +95,13 @@ impl Ledger {
         if let Some(key) = key {
             self.put_in_force(key, effects);
         }
+        if let Some(revision) = revision {
+            self.version_names.insert((new.id.clone(), self.meta.sequence), revision.version);
+            effects.touched.insert(RecordKey::VersionName(new.id.clone(), self.meta.sequence));
+            self.begin_revision(revision, effects);
+            self.bound_kept(&new.id, effects);
+        }
         effects.events.push(Event::CircuitAdded(new.id.clone()));
-        Ok(Reply::Done)
     }
 
     fn check_form_of(&self, put: &PutCircuit) -> Result<(), Rejection> {
@@ -95,7 +121,7 @@ impl Ledger {
     }
 
     /// Checks the limits for the versions that cannot be deleted. Each tenant always has its share.
-    fn check_room_for_version(&self, put: &PutCircuit) -> Result<(), Rejection> {
+    pub(super) fn check_room_for_version(&self, put: &PutCircuit) -> Result<(), Rejection> {
         let id = &put.circuit.id;
         let needed = || self.all_versions().filter(|version| self.is_needed(version));
         self.check_count(needed().map(|version| &version.id), id, Policy::CIRCUITS_MAX)?;
@@ -182,6 +208,9 @@ impl Ledger {
             if versions.is_empty() {
                 self.versions.remove(&id);
             }
+        }
+        if self.version_names.remove(&(id.clone(), after)).is_some() {
+            effects.touched.insert(RecordKey::VersionName(id.clone(), after));
         }
         effects.touched.insert(RecordKey::CircuitVersion(id, after));
     }
@@ -300,12 +329,20 @@ impl Ledger {
         fitting.min_by_key(|(_, own)| !has_it(*own)).map(|(circuit, _)| circuit)
     }
 
-    /// The sequence number after which the tasks of a version begin: that of the task's version, or
-    /// without a task that of the current one.
+    /// Names the version of a task, or without one the circuit's current version.
     #[must_use]
-    pub fn version_start(&self, id: &CircuitId, task: Option<&Task>) -> u64 {
+    pub fn version_name(&self, id: &CircuitId, task: Option<&Task>) -> Option<VersionName> {
+        let circuit = task.map_or(self.user_circuit(id), |task| self.circuit_of(task))?;
         let sequence = task.map_or(u64::MAX, |task| task.sequence);
-        self.version_at(id, sequence).map_or(0, |version| version.after)
+        let after = self.version_at(id, sequence).map(|version| version.after);
+        let stored = after.and_then(|after| self.version_names.get(&(id.clone(), after)));
+        let derived = || VersionName::new(circuit.fingerprint(), &[after.unwrap_or(0)]);
+        Some(stored.copied().unwrap_or_else(derived))
+    }
+
+    /// The greatest sequence number of the task's version. `None` if that is the current one.
+    pub(super) fn version_end(&self, task: &Task) -> Option<u64> {
+        Some(self.version_at(&task.circuit, task.sequence)?.former.as_ref()?.until)
     }
 
     /// The key with which an open task is proved.

@@ -348,7 +348,9 @@ const fn failure_kind_message(kind: FailureKind) -> proto::FailureKind {
         FailureKind::InputUnreadable | FailureKind::InputsLost => {
             proto::FailureKind::InputUnreadable
         }
-        FailureKind::KeyUnavailable => proto::FailureKind::KeyUnavailable,
+        FailureKind::KeyUnavailable | FailureKind::KeyWithdrawn => {
+            proto::FailureKind::KeyUnavailable
+        }
         FailureKind::InvalidProof => proto::FailureKind::InvalidProof,
         FailureKind::GeneratorFailed => proto::FailureKind::GeneratorFailed,
         FailureKind::CircuitUnusable => proto::FailureKind::CircuitUnusable,

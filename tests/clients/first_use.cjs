@@ -106,9 +106,9 @@ async function lostInputsAreSentAgainThreeTimes() {
   });
   await new Promise((listens) => service.listen(0, "127.0.0.1", listens));
   const client = new Client(`127.0.0.1:${service.address().port}`);
-  const options = { idempotencyKey: "k", keepInputs: false };
+  const options = { idempotencyKey: "k", keepInputs: false, verifyingKey: "ab" };
   assert.equal(await client.fullProve({ losses: 3 }, "a", options), "proof");
-  const body = { inputs: { losses: 3 }, keep_inputs: false };
+  const body = { inputs: { losses: 3 }, keep_inputs: false, verifying_key: "ab" };
   assert.deepEqual(seen.splice(0), ["k", "after-1", "after-2", "after-3"].map((key) => [key, body]));
   await assert.rejects(client.fullProve({ losses: 4 }, "a"), { name: "TaskFailed" });
   assert.equal(seen.length, 4);

@@ -163,8 +163,9 @@ def lost_inputs_are_sent_again_three_times():
     threading.Thread(target=server.serve_forever, daemon=True).start()
     client = zkpnet.Client(f"127.0.0.1:{server.server_port}")
     server.seen = []
-    assert client.full_prove({"losses": 3}, "a", idempotency_key="k", keep_inputs=False) == "proof"
-    body = {"inputs": {"losses": 3}, "keep_inputs": False}
+    options = {"keep_inputs": False, "verifying_key": "ab"}
+    assert client.full_prove({"losses": 3}, "a", idempotency_key="k", **options) == "proof"
+    body = {"inputs": {"losses": 3}, **options}
     assert server.seen == [(key, body) for key in ("k", "after-1", "after-2", "after-3")]
     server.seen = []
     with pytest.raises(zkpnet.TaskFailed):

@@ -228,11 +228,14 @@ class AsyncClient:
         timeout: float | None = None,
         idempotency_key: str | None = None,
         keep_inputs: bool = True,
+        verifying_key: str | None = None,
     ) -> SnarkjsResult:
         """Proves like `prove`, and returns what `groth16.fullProve` of snarkjs does."""
         request: ProveRequest = {"circuit": circuit, "inputs": dict(inputs)}
         if keep_inputs is not True:
             request["keep_inputs"] = keep_inputs or False
+        if verifying_key is not None:
+            request["verifying_key"] = verifying_key
         with within(timeout):
             task = await self.prove(request, timeout=timeout, idempotency_key=idempotency_key)
             return task["snarkjs"]

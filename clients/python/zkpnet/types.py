@@ -21,6 +21,8 @@ class Options(TypedDict, total=False):
     priority: Priority
     summary: str
     """A text for people. It must not contain secrets."""
+    verifying_key: str
+    """The digest of the verifying key that you expect. No proof is made for another."""
 
 
 class ProveRequest(Options):
@@ -133,6 +135,8 @@ class Task(TypedDict):
     """The proof and the public signals in the form of snarkjs."""
     verifying_key: NotRequired[str]
     """The digest of the verifying key."""
+    pinned_verifying_key: NotRequired[str]
+    """The `verifying_key` of the submission."""
     waiting_for: NotRequired[str]
     """Why a pending task waits."""
     queue_position: NotRequired[int]
@@ -248,6 +252,8 @@ class Circuit(TypedDict):
     constraint_digest: NotRequired[str]
     proving_key: NotRequired[str]
     verifying_key: NotRequired[str]
+    previous_verifying_key: NotRequired[str]
+    """After a replacement that has changed the verifying key, the digest of the old one."""
     has_key: bool
     key_origin: NotRequired[str]
     key_problem: NotRequired[str]

@@ -298,6 +298,10 @@ impl Intake<'_> {
             return Ok((CheckedRequest { digest, ..new }, Duration::ZERO));
         }
         self.require(&circuit, None).await?;
+        if options.pinned_key.is_some() {
+            self.require_current().await?;
+            self.tasks.check_pin(&circuit, options)?;
+        }
         let (found, cpu_time) = circuits.check_for(client, &circuit, inputs).await?;
         self.require_current().await?;
         let (input, public_inputs) = (found.input, found.public_inputs);
@@ -340,7 +344,11 @@ const fn is_of_request(error: &RequestError) -> bool {
     matches!(
         error,
         RequestError::Circuit(CircuitError::Inputs { .. } | CircuitError::Unknown(_))
-            | RequestError::Task(TaskError::Invalid { .. } | TaskError::IdempotencyConflict)
+            | RequestError::Task(
+                TaskError::Invalid { .. }
+                    | TaskError::KeyMismatch(_)
+                    | TaskError::IdempotencyConflict
+            )
     )
 }
 

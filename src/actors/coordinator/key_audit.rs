@@ -30,8 +30,10 @@ pub(super) async fn audit_next(
 ) -> Audit {
     let is_open =
         |key: &&Circuit| &*key.key_origin != KeyOrigin::Dev.as_str() && !is_seen(&key.proving_key);
-    let next = raft
-        .with_ledger(|ledger| ledger.circuits().chain(ledger.former_keys()).find(is_open).cloned());
+    let next = raft.with_ledger(|ledger| {
+        let kept = ledger.kept_versions().map(|kept| &kept.key);
+        ledger.circuits().chain(ledger.former_keys()).chain(kept).find(is_open).cloned()
+    });
     let Some(key) = next else { return Audit::NothingLeft };
     let (circuit, proving_key, verifying_key) =
         (key.id.clone(), key.proving_key, key.verifying_key);

@@ -24,6 +24,10 @@ impl Replaced {
         Self { name: name.to_owned(), circuit: client.read(&circuit_path(name), EXCHANGE_TIMEOUT) }
     }
 
+    pub(super) fn verifying_key(&self) -> Option<&str> {
+        self.circuit.as_ref().ok()?.verifying_key.as_deref()
+    }
+
     /// `key` is the digest of the new `.zkey`.
     pub(super) fn warn_before(&self, key: Option<&str>) {
         if let Some(old) =
@@ -49,6 +53,17 @@ impl Replaced {
             }
             Err(error) => warn(format!("cannot tell what --replace has dropped: {error}")),
         }
+    }
+}
+
+/// The arguments are digests of verifying keys. A new key that is yet to be made has none.
+pub(super) fn warn_if_key_changed(old: Option<&str>, new: Option<&str>) {
+    if let Some(old) = old.filter(|_| old != new) {
+        print_warning(&printable(&format!(
+            "the verifying key has changed from {old} to {}; programs and contracts with the old \
+             key reject new proofs",
+            new.unwrap_or("one that is still being made")
+        )));
     }
 }
 

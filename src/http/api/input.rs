@@ -8,12 +8,13 @@ use super::call::{ApiResult, Call};
 use super::prove::order;
 use super::tasks::document::{failure, with_last_cause};
 use super::tasks::idempotency_key;
+use super::tasks::submission::pinned_key;
 use super::tasks::wait::{Wait, ended};
 use super::user_circuits::circuit;
 use crate::access::{INPUT_PATH, circuit_of_key};
 use crate::api::snarkjs::snarkjs_result;
 use crate::problem::{Problem, ProblemCode};
-use crate::request::read_body;
+use crate::request::{Query, read_body};
 use actix_web::HttpResponse;
 use actix_web::dev::ServiceRequest;
 use actix_web::http::header::{AUTHORIZATION, HeaderValue};
@@ -65,6 +66,8 @@ pub(crate) fn adopt_key(request: &mut ServiceRequest, route: &str) {
     params(
         ("id" = String, Path, description = "The circuit's name"),
         ("key" = Option<String>, Query, description = "The API key, instead of `Authorization`"),
+        ("verifying_key" = Option<String>, Query,
+            description = "The digest of the only verifying key that the proof may be made for"),
         ("Idempotency-Key" = Option<String>, Header,
             description = "The same key with the same inputs waits for the same task")
     ),
@@ -73,7 +76,7 @@ pub(crate) fn adopt_key(request: &mut ServiceRequest, route: &str) {
         (status = 400, description = "The inputs are wrong, or do not satisfy the circuit"),
         (status = 404, description = "The circuit was removed"),
         (status = 409, description = "The task has failed for another reason, or the circuit's \
-                                      key is not accepted"),
+                                      key is not accepted or not the one named"),
         (status = 429, description = "A limit is reached"),
         (status = 503, description = "There is no proof in time; try again after `Retry-After`")
     )
@@ -89,6 +92,8 @@ pub(crate) async fn prove(call: Call, payload: Payload, path: Path<String>) -> A
         };
         return Err(Problem::new(code, detail));
     }
+    let pin = Query::of(&call.request, &["verifying_key"])?.take("verifying_key");
+    let pinned_key = pin.as_deref().map(pinned_key).transpose()?;
     let wait_max = call.limits.wait_max;
     let wait = Wait::new(wait_max, &call.limits);
     let mut key = idempotency_key(call.request.headers())?;
@@ -98,7 +103,8 @@ pub(crate) async fn prove(call: Call, payload: Payload, path: Path<String>) -> A
     for _ in 0..TASKS_MAX {
         // The caller cannot fetch a later proof, so the task ends with the wait.
         let deadline_ms = Some(millis(wait_max));
-        let options = TaskOptions { deadline_ms, keeps_inputs: false, ..TaskOptions::default() };
+        let options =
+            TaskOptions { deadline_ms, pinned_key, keeps_inputs: false, ..TaskOptions::default() };
         let order = order(&circuit, (inputs.clone(), options), key.clone());
         let left = wait_max.saturating_sub(arrived.elapsed());
         let receipt = call.submit_in_time(&circuit, order, left).await.map_err(wrong_is_400)?;

@@ -29,6 +29,7 @@ pub(super) mod tenants;
 pub(super) mod uploads;
 pub(super) mod user_circuits;
 pub(super) mod verify;
+pub(super) mod versions;
 pub(super) mod webhook_bodies;
 pub(super) mod webhooks;
 mod witness;

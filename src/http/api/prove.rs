@@ -44,6 +44,7 @@ pub const PROVE_PATH: &str = "/api/v1/circuits/{id}/prove";
         ("max_attempts" = Option<String>, Query, description = "Only with a binary witness"),
         ("summary" = Option<String>, Query, description = "Only with a binary witness"),
         ("keep_inputs" = Option<String>, Query, description = "Only with a binary witness"),
+        ("verifying_key" = Option<String>, Query, description = "Only with a binary witness"),
         ("meta.NAME" = Option<String>, Query, description = "A label; only with a binary witness"),
         ("Idempotency-Key" = Option<String>, Header,
             description = "The same key with the same request gives the first answer again")
@@ -59,8 +60,8 @@ pub const PROVE_PATH: &str = "/api/v1/circuits/{id}/prove";
         (status = 400, description = "A field is wrong; nothing is stored"),
         (status = 404, description = "There is no such circuit"),
         (status = 408, description = "The body arrives too slowly; nothing is stored"),
-        (status = 409, description = "The circuit's key is not accepted, or the leader cannot \
-                                      compute the witness"),
+        (status = 409, description = "The circuit's key is not accepted or not the one named, or \
+                                      the leader cannot compute the witness"),
         (status = 411, description = "A binary witness has no `Content-Length`"),
         (status = 422, description = "The inputs are wrong, or do not satisfy the circuit; nothing \
                                       is stored"),
@@ -148,6 +149,7 @@ impl Validate for ProveRequest {
             max_attempts: self.max_attempts,
             summary: self.summary,
             meta: self.meta,
+            verifying_key: self.verifying_key,
             ..CommonOptions::default()
         };
         let keeps_inputs = self.keep_inputs != Some(false);

@@ -15,8 +15,9 @@ use zkpnet_ledger::CircuitId;
 
 /// Replace a circuit's key
 ///
-/// Open tasks continue with the new key. Finished tasks keep the key that made their proofs. That
-/// key stays available by its digest, so that these proofs can be verified.
+/// Open tasks continue with the new key, or fail if they name the old one. Finished tasks keep the
+/// key that made their proofs. That key stays available by its digest, so that these proofs can be
+/// verified.
 #[utoipa::path(
     post, path = "/api/v1/cluster/replace-key", tag = "cluster", operation_id = "replaceKey",
     request_body = ReplaceKeyRequest,
@@ -40,7 +41,8 @@ pub(crate) async fn replace(call: Call, payload: Payload) -> ApiResult {
 
 /// Replace a circuit's key by a .zkey
 ///
-/// Open tasks continue with the new key. Finished tasks keep the key that made their proofs.
+/// Open tasks continue with the new key, or fail if they name the old one. Finished tasks keep the
+/// key that made their proofs.
 #[utoipa::path(
     post, path = "/api/v1/circuits/{id}/replace-key", tag = "circuits",
     operation_id = "replaceCircuitKey", request_body = ReplaceZkeyRequest,
@@ -78,13 +80,20 @@ pub(crate) async fn replace_zkey(call: Call, payload: Payload, path: Path<String
 async fn replace_with(new: KeyReplacement, call: Call) -> ApiResult {
     let Call { request, id, caller, state, limits } = call;
     let wait = wait_for_check(&request, &limits);
+    let replaces = new.replaces;
     let step = new.run(caller.tenant, &state.circuits, &state.keys, wait).await?;
     let circuit = checked(step)?;
+    let previous = replaces.filter(|previous| *previous != circuit.verifying_key);
+    let mut message = "the circuit now uses this key, also for its open tasks".to_owned();
+    if previous.is_some() {
+        message.push_str("; those that name the previous key fail");
+    }
     Ok(HttpResponse::Ok().json(ReplaceKeyResponse {
         success: true,
         circuit: circuit.id.name().to_owned(),
         verifying_key: circuit.verifying_key.to_string(),
-        message: "the circuit now uses this key, also for its open tasks".to_owned(),
+        previous_verifying_key: previous.map(|key| key.to_string()),
+        message,
         request_id: id.0,
     }))
 }

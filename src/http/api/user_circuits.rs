@@ -73,6 +73,9 @@ pub(crate) async fn add(call: Call, payload: Payload) -> ApiResult {
     if files.is_some() && choices.contains(&CircuitField::KeepInputs(true)) {
         service.require_other_tags_kept(&id)?;
     }
+    let replaces = files.as_ref().is_some_and(|(_, options)| options.replace);
+    let key_of = || call.state.raft.with_ledger(|ledger| Some(ledger.circuit(&id)?.verifying_key));
+    let before = key_of();
     let circuit = match files {
         Some((new, options)) => checked(service.add(new, options, wait).await?)?,
         None => {
@@ -81,7 +84,11 @@ pub(crate) async fn add(call: Call, payload: Payload) -> ApiResult {
             known
         }
     };
-    let circuit = describe_user_circuit(circuit, None, &call.state);
+    let mut circuit = describe_user_circuit(circuit, None, &call.state);
+    // Only the history tells this to a repeated request, and earlier rules have none.
+    let changed = || before.filter(|_| before != key_of());
+    let previous = service.previous_key(&id).or_else(changed).filter(|_| replaces);
+    circuit.previous_verifying_key = previous.map(|key| key.to_string());
     Ok(HttpResponse::Created().json(CircuitResponse::of(circuit, call.id)))
 }
 

@@ -72,6 +72,7 @@ fn options(request: &HttpRequest) -> Result<TaskOptions, Problem> {
         "deadline_seconds",
         "max_attempts",
         "keep_inputs",
+        "verifying_key",
         "meta.*",
         "wait",
     ];
@@ -82,6 +83,7 @@ fn options(request: &HttpRequest) -> Result<TaskOptions, Problem> {
         deadline_seconds: query.take_as("deadline_seconds", number)?,
         max_attempts: query.take_as("max_attempts", number)?,
         summary: query.take("summary"),
+        verifying_key: query.take("verifying_key"),
         meta: Some(query.take_all("meta.").into_iter().collect()),
         ..CommonOptions::default()
     };

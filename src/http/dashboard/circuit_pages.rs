@@ -1,10 +1,11 @@
 //! The circuits: what can be proved, and with which key.
 
-use super::circuit_names::{CircuitNames, first_step};
+use super::circuit_names::{CircuitNames, first_step, is_own};
 use super::history::History;
 use super::words::{count, number, sentence};
 use super::{
-    Section, Viewer, chosen_range, circuit_forms, download, page, parameter, times, value,
+    Section, Viewer, chosen_range, circuit_forms, circuit_versions, download, page, parameter,
+    times, value,
 };
 use crate::access::Caller;
 use crate::api::circuits;
@@ -111,6 +112,7 @@ pub(crate) async fn one(
     let (mut history, _guard) = History::read(&state, caller.tenant, range).await?;
     let id = caller.circuit(&circuit.circuit).ok();
     history.activity.ended.retain(|ending| Some(&ending.circuit) == id.as_ref());
+    let versions = id.as_ref().filter(|id| is_own(id)).map(|id| state.circuits.history(id));
     let stored = id.and_then(|id| state.circuits.find(&id));
     let has_generator = stored.is_some_and(|view| view.circuit.generator.is_some());
     let name = &circuit.circuit;
@@ -143,22 +145,31 @@ pub(crate) async fn one(
             @if viewer.may(KeyRole::Prove) { (circuit_forms::try_it(&circuit, has_generator)) }
             (facts(&circuit))
         }
+        @if let Some(versions) = versions.filter(|versions| !versions.is_empty()) {
+            (circuit_versions::section(name, &versions, state.raft.now(), &viewer))
+        }
     };
     Ok(page(name, Section::Circuits, &viewer, main))
 }
 
-/// The circuit's key and public signals.
+/// The circuit's key, version and signals.
 fn facts(circuit: &CircuitDocument) -> Markup {
     html! {
         section #key {
-            .head { h2 { "Key" } }
+            .head { h2 { "Details" } }
             dl.facts {
-                dt { "Origin" }
+                dt { "Origin of key" }
                 dd { (key(circuit)) @for it in &circuit.warnings { p.more { (sentence(it)) "." } } }
                 @if let Some(digest) = &circuit.verifying_key {
                     dt { "Verifying key" } dd { (value(digest)) }
                 }
+                @if let Some(version) = &circuit.version { dt { "Version" } dd { (value(version)) } }
                 dt { "Public signals" } dd { (circuit.public_inputs.join(", ")) }
+                dt { "Inputs" }
+                dd {
+                    @if circuit.keep_inputs == Some(false) { "Not kept" }
+                    @else { "Kept encrypted until the task has its proof" }
+                }
             }
         }
     }

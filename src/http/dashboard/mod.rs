@@ -15,6 +15,7 @@
 mod circuit_forms;
 mod circuit_names;
 mod circuit_pages;
+mod circuit_versions;
 mod coordinators;
 mod headline;
 mod history;

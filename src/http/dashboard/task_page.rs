@@ -196,6 +196,9 @@ fn details(view: &TaskView) -> Markup {
                 @if let TaskState::Completed { verifying_key, .. } = &task.state {
                     dt { "Verifying key" } dd { (value(&verifying_key.to_string())) }
                 }
+                @if let Some(key) = task.pinned_key {
+                    dt { "Pinned to key" } dd { (value(&key.to_string())) }
+                }
                 @if let Some(at) = task.deadline { dt { "Deadline" } dd { (clock(at)) } }
                 dt { "Failed attempts" }
                 dd { (task.attempts_used) " of at most " (task.max_attempts) }

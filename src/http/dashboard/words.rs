@@ -126,6 +126,7 @@ pub(super) fn failure_text(cause: &str) -> &str {
         "key_unavailable" => "A worker could not load the key",
         "input_unreadable" => "The stored inputs could not be read",
         "inputs_lost" => "The inputs were lost with the leader",
+        "key_withdrawn" => "The key that the task names was withdrawn",
         "witness_unsatisfied" => "The inputs do not satisfy the circuit",
         "generator_failed" => "The witness generator failed",
         "circuit_unusable" => "The circuit's files do not work together",

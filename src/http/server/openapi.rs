@@ -8,7 +8,7 @@ use crate::access::{Permission, rule};
 use crate::api::{
     backup, batch, circuits, cluster, events, files, health, iden3, input, key_check, keys, merkle,
     preparation, proofs, prove, replace_key, sindri, tasks, tenants, uploads, user_circuits,
-    verify, webhooks, workers,
+    verify, versions, webhooks, workers,
 };
 use crate::auth::browser::wants_page;
 use crate::dashboard;
@@ -91,6 +91,8 @@ use utoipa::{Modify, OpenApi};
         replace_key::replace,
         replace_key::replace_zkey,
         key_check::check,
+        versions::history,
+        versions::roll_back,
         backup::take,
         files::census,
         files::accept_loss,

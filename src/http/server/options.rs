@@ -23,11 +23,12 @@ const OPTION_HEADERS: [&str; 3] = ["Content-Range", "If-Match", "X-Commit-Index"
 const IDEMPOTENCY_KEY: &str = "Idempotency-Key";
 /// Writes with POST whose repetition has no further effect. They need not read an idempotency key
 /// to obey it.
-const IDEMPOTENT: [&str; 6] = [
+const IDEMPOTENT: [&str; 7] = [
     "/api/v1/tasks/{id}/cancel",
     "/api/v1/circuits",
     "/api/v1/circuits/{id}/check",
     "/api/v1/circuits/{id}/replace-key",
+    "/api/v1/circuits/{id}/rollback",
     "/api/v1/cluster/files/accept-loss",
     "/api/v1/webhooks/{id}/deliveries/{message}/redeliver",
 ];

@@ -8,7 +8,7 @@ use crate::access::INPUT_PATH;
 use crate::api::{
     backup, batch, circuits, cluster, events, files, health, iden3, input, key_check, keys, merkle,
     preparation, proofs, prove, replace_key, sindri, tasks, tenants, uploads, user_circuits,
-    verify, webhooks, workers,
+    verify, versions, webhooks, workers,
 };
 use crate::dashboard;
 use crate::problem::{Problem, ProblemCode};
@@ -88,6 +88,8 @@ fn configure_circuits(config: &mut web::ServiceConfig) {
         .service(get("/api/v1/circuits/{id}/files/{kind}", user_circuits::file))
         .service(post("/api/v1/circuits/{id}/replace-key", replace_key::replace_zkey))
         .service(post("/api/v1/circuits/{id}/check", key_check::check))
+        .service(get("/api/v1/circuits/{id}/history", versions::history))
+        .service(post("/api/v1/circuits/{id}/rollback", versions::roll_back))
         .service(preparation_of_circuit());
 }
 

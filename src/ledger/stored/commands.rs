@@ -55,6 +55,7 @@ numbered! {
     [40] Replay { task, has_same_inputs },
     [41] Received(tasks),
     [42] DeleteTask { tenant, task, input },
+    [55] RollBack(rollback),
     [250, 1] SetCircuitField(circuit, field),
     [250, 3] LoseInputs { tasks, at },
     [250, 4] AddCircuitKey(key, circuit),

@@ -1,13 +1,14 @@
 //! The keys under which records are stored: one byte for the kind, and then the id as it is.
 
 use crate::blob_records::{BlobKey, StagedKey};
-use crate::ids::TaskId;
+use crate::ids::{CircuitId, TaskId};
 use crate::record::RecordKey;
 use crate::webhooks::DeliveryId;
 
 const CIRCUIT: u8 = 1;
 const USER_CIRCUIT: u8 = 9;
 const VERSION: u8 = 16;
+const REVISION: u8 = 29;
 /// The kinds of the old records beside a task.
 pub(super) const EXTRA: u8 = 12;
 pub(super) const FIELDS: u8 = 20;
@@ -15,7 +16,7 @@ pub(super) const FIELDS: u8 = 20;
 /// Whether the record under this key describes a circuit or its key.
 #[must_use]
 pub fn is_about_circuit(key: &[u8]) -> bool {
-    matches!(key.first(), Some(&(CIRCUIT | USER_CIRCUIT | VERSION)))
+    matches!(key.first(), Some(&(CIRCUIT | USER_CIRCUIT | VERSION | REVISION)))
 }
 
 pub(super) fn of_task(kind: u8, task: TaskId) -> Vec<u8> {
@@ -42,17 +43,22 @@ pub(super) fn of_record(key: &RecordKey) -> Vec<u8> {
             let numbers = [tenant.0, webhook.0, message.entry.0].map(u64::to_be_bytes).concat();
             (15, [numbers.as_slice(), message.subject.as_bytes()].concat())
         }
-        RecordKey::CircuitVersion(id, after) => {
-            // No name contains a zero byte, so the keys sort as the ledger sorts its records.
-            (VERSION, [id.as_str().as_bytes(), &[0], &after.to_be_bytes()].concat())
-        }
+        RecordKey::CircuitVersion(id, after) => (VERSION, numbered(id, *after)),
         RecordKey::Blob(key) => (17, of_blob(key)),
         RecordKey::DeletedTenant(id) => (18, id.0.to_be_bytes().into()),
         RecordKey::SignOuts(id) => (19, id.0.to_be_bytes().into()),
         RecordKey::CircuitFields(id) => (21, id.as_str().into()),
         RecordKey::CircuitOfKey(id) => (22, id.0.to_be_bytes().into()),
+        RecordKey::Revision(id, number) => (REVISION, numbered(id, *number)),
+        RecordKey::VersionName(id, after) => (30, numbered(id, *after)),
+        RecordKey::WithdrawnKey(place) => (31, place.0.into()),
     };
     [&[kind], id.as_slice()].concat()
+}
+
+/// No name contains a zero byte, so the keys sort as the ledger sorts its records.
+fn numbered(circuit: &CircuitId, number: u64) -> Vec<u8> {
+    [circuit.as_str().as_bytes(), &[0], &number.to_be_bytes()].concat()
 }
 
 fn of_blob(key: &BlobKey) -> Vec<u8> {

@@ -134,12 +134,20 @@ pub(super) fn inverted(fingerprint: Digest) -> Digest {
 }
 
 impl OldCommand {
-    /// The old layout has no place for the tags of inputs and for secret outputs.
+    /// The old layout has no place for the tags of inputs and for secret outputs. The leader
+    /// refuses a task that names a verifying key.
     pub(super) fn from_groups(groups: Vec<Vec<NewTask>>) -> Self {
         let (mut fields, mut inputs) = (Vec::new(), Vec::new());
         let mut to_old = |new: NewTask| {
-            let TaskOptions { priority, deadline_ms, max_attempts, summary, labels, keeps_inputs } =
-                new.options;
+            let TaskOptions {
+                priority,
+                deadline_ms,
+                max_attempts,
+                summary,
+                labels,
+                keeps_inputs,
+                ..
+            } = new.options;
             fields
                 .extend(OldTaskField::all(new.checked, keeps_inputs).map(|field| (new.id, field)));
             inputs.extend(new.staged_input.map(|digest| (new.id, digest)));

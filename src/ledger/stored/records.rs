@@ -36,6 +36,9 @@ numbered! {
     [19] DeletedTenant(tenant),
     [20] SignOuts(ended),
     [21] Task(task),
+    [30] Revision(revision),
+    [31] VersionName(circuit, after, name),
+    [32] WithdrawnKey(place),
     [250, 1] CircuitFields(circuit, fields),
     [250, 2] CircuitOfKey(key, circuit),
 }

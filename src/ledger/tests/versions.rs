@@ -3,11 +3,11 @@
 use super::circuits::{file, id, user_circuit, user_key, world};
 use super::*;
 
-const REPLACED_KEY: Digest = Digest([3; 32]);
-const NEW_KEY: Digest = Digest([23; 32]);
+pub(super) const REPLACED_KEY: Digest = Digest([3; 32]);
+pub(super) const NEW_KEY: Digest = Digest([23; 32]);
 
 /// Another version, with the same constraints.
-fn second() -> PutCircuit {
+pub(super) fn second() -> PutCircuit {
     let key = Circuit { proving_key: Digest([22; 32]), verifying_key: NEW_KEY, ..user_key() };
     PutCircuit {
         circuit: UserCircuit { generator: Some(file(21)), memory_bytes: 7, ..user_circuit() },
@@ -18,7 +18,7 @@ fn second() -> PutCircuit {
     }
 }
 
-fn put(put: PutCircuit) -> Command {
+pub(super) fn put(put: PutCircuit) -> Command {
     Command::PutCircuit(Box::new(put))
 }
 
@@ -29,12 +29,17 @@ fn try_submit(world: &mut World, circuit: &UserCircuit) -> Result<Reply, Rejecti
     })
 }
 
-fn submit(world: &mut World, circuit: &UserCircuit) -> TaskId {
+pub(super) fn submit(world: &mut World, circuit: &UserCircuit) -> TaskId {
     let reply = try_submit(world, circuit);
     only_task(reply)
 }
 
-fn completion(world: &World, task: TaskId, verifying_key: Digest, signals: usize) -> Command {
+pub(super) fn completion(
+    world: &World,
+    task: TaskId,
+    verifying_key: Digest,
+    signals: usize,
+) -> Command {
     let public_inputs = vec![Digest([7; 32]); signals];
     let result = Box::new(ProvenResult { public_inputs, verifying_key, ..*world.proof(1) });
     let attempt = world.task(task).latest_attempt;
@@ -118,10 +123,9 @@ fn a_task_keeps_its_version_after_a_removal_until_it_is_deleted() {
 #[test]
 fn a_task_of_a_circuit_that_earlier_rules_removed_gets_no_names_of_its_successor() {
     let mut world = world();
-    let records = world
-        .ledger
-        .records()
-        .filter(|it| !matches!(it, Record::CircuitVersion(_) | Record::Rules(_)));
+    let records = world.ledger.records().filter(|it| {
+        !matches!(it, Record::CircuitVersion(_) | Record::Rules(_)) && !is_history(it)
+    });
     world.ledger = Ledger::restore(records.chain([Record::Rules(RulesVersion(4))])).unwrap();
     let of_constraints = UserCircuit { generator: None, ..user_circuit() };
     let [proved, cancelled] = [(); 2].map(|()| submit(&mut world, &of_constraints));
@@ -136,9 +140,14 @@ fn a_task_of_a_circuit_that_earlier_rules_removed_gets_no_names_of_its_successor
     assert_eq!([proved, cancelled].map(|task| version_of(&world, task)), [None, None]);
 }
 
-fn under_rules_8() -> World {
+fn is_history(record: &Record) -> bool {
+    matches!(record, Record::Revision(_) | Record::VersionName(..))
+}
+
+pub(super) fn under_rules_8() -> World {
     let mut world = world();
     let records = world.ledger.records().filter(|record| !matches!(record, Record::Rules(_)));
+    let records = records.filter(|record| !is_history(record));
     world.ledger = Ledger::restore(records.chain([Record::Rules(RulesVersion(8))])).unwrap();
     world
 }

@@ -16,7 +16,8 @@ use std::path::Path;
 use zkpnet_base::codec;
 use zkpnet_ledger::stored::{StoredRecord, is_about_circuit};
 use zkpnet_ledger::{
-    BodyKey, Circuit, CircuitId, Digest, FormerVersion, Ledger, LogPosition, Record, TaskId,
+    BodyKey, Circuit, CircuitId, Digest, FormerVersion, KeptVersion, Ledger, LogPosition, Record,
+    TaskId,
 };
 
 #[derive(Debug, thiserror::Error)]
@@ -163,6 +164,10 @@ impl Seen {
             }
             Some(Record::UserCircuit(circuit)) => {
                 circuit.files().for_each(|file| self.needs(&circuit.id, file.digest));
+            }
+            Some(Record::Revision(revision)) => {
+                let files = revision.kept().into_iter().flat_map(KeptVersion::digests);
+                files.for_each(|file| self.needs(&revision.circuit, file));
             }
             Some(Record::CircuitVersion(version)) => {
                 let in_use = version.former.iter().filter(|former| former.has_open_tasks);

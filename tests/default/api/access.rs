@@ -472,7 +472,7 @@ fn a_tenant_learns_nothing_of_anothers_circuits_and_files_and_cannot_use_them() 
     assert_eq!(verify(&victim).json()["valid"], true);
 
     let unknown = "f".repeat(64);
-    for name in ["", "/verifying-key", "/files/r1cs"] {
+    for name in ["", "/verifying-key", "/files/r1cs", "/history"] {
         is_as_unknown(&stranger, "GET", &|circuit| format!("{CIRCUITS}/{circuit}{name}"), &|_| {
             Value::Null
         });
@@ -488,6 +488,7 @@ fn a_tenant_learns_nothing_of_anothers_circuits_and_files_and_cannot_use_them() 
     assert_eq!(stranger.post(&check("range"), &json!({})).status, 403);
     let prove = |circuit: &str| format!("{CIRCUITS}/{circuit}/prove");
     is_as_unknown(&stranger, "POST", &prove, &|_| json!({"inputs": {}}));
+    knows_no_version_or_key(&stranger, &victim.get(&of_circuit("age-check")).json());
     is_as_unknown(
         &stranger,
         "POST",
@@ -517,6 +518,16 @@ fn a_tenant_learns_nothing_of_anothers_circuits_and_files_and_cannot_use_them() 
 
     let built_in = json!({"circuit": "merkle-poseidon-4", "replaces": "0".repeat(64)});
     assert_eq!(stranger.post("/api/v1/cluster/replace-key", &built_in).status, 403);
+}
+
+/// Another tenant's version and verifying key are of no use.
+fn knows_no_version_or_key(stranger: &Client, foreign: &Value) {
+    let path = |action: &'static str| move |circuit: &str| format!("{CIRCUITS}/{circuit}/{action}");
+    let back = json!({"to": foreign["version"]});
+    is_as_unknown(stranger, "POST", &path("rollback"), &|_| back.clone());
+    assert_eq!(stranger.post(&path("rollback")("range"), &back).status, 409);
+    let pinned = json!({"inputs": {}, "verifying_key": foreign["verifying_key"]});
+    is_as_unknown(stranger, "POST", &path("prove"), &|_| pinned.clone());
 }
 
 /// Checks that a request about another tenant's circuit gets the answer of one that does not exist.

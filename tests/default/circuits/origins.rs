@@ -26,7 +26,7 @@ pub(super) fn says(client: &Client, code: i32, line: &str, expected: &[&str]) ->
     said
 }
 
-fn shown(client: &Client, name: &str) -> Value {
+pub(super) fn shown(client: &Client, name: &str) -> Value {
     client.get(&format!("/api/v1/circuits/{name}")).unwrap().body
 }
 

@@ -48,6 +48,61 @@ fn follow(text: &str) -> Ledger {
     ledger
 }
 
+/// Applies a command, and returns its line.
+fn line_of(ledger: &mut Ledger, name: &str, command: Command) -> String {
+    let command = LogCommand::new(command, ledger.rules());
+    apply(ledger, name, &command);
+    format!("command {name} {}\n", hex::encode(codec::encode(&command).unwrap()))
+}
+
+/// Leaves a history with a current, a kept and a withdrawn entry.
+fn history_of_circuit(ledger: &mut Ledger) -> String {
+    let id = CircuitId::users("history").unwrap();
+    let constraints = FileRef { digest: Digest([94; 32]), bytes: 10 };
+    let key = |byte| Circuit {
+        id: id.clone(),
+        constraint_digest: constraints.digest,
+        proving_key: Digest([byte; 32]),
+        verifying_key: Digest([byte + 10; 32]),
+        verifying_key_bytes: vec![byte],
+        public_inputs: 1,
+        key_origin: "imported".into(),
+    };
+    let put = |byte| {
+        let circuit = UserCircuit {
+            id: id.clone(),
+            constraints,
+            generator: None,
+            symbols: None,
+            memory_bytes: 5,
+            details: vec![6],
+        };
+        let key = Some(key(byte));
+        let put = PutCircuit {
+            circuit,
+            key,
+            public_signals: 1,
+            needs_newer_worker: false,
+            replace: true,
+        };
+        Command::PutCircuit(Box::new(put))
+    };
+    let mut text = line_of(ledger, "first version", put(95));
+    let withdraw = Command::ReplaceKey { replaced: key(95).verifying_key, circuit: key(96).into() };
+    text += &line_of(ledger, "withdraw its key", withdraw);
+    let to = ledger.version_name(&id, None).unwrap();
+    text += &line_of(ledger, "second version", put(97));
+    let rollback = Rollback {
+        circuit: id.clone(),
+        from: ledger.version_name(&id, None).unwrap(),
+        from_key: Some(key(97).label()),
+        to,
+        to_key: key(96).label(),
+        at: ledger.now(),
+    };
+    text + &line_of(ledger, "roll back", Command::RollBack(Box::new(rollback)))
+}
+
 /// The commands of the newest rules, and the records that they leave in a new layout.
 fn unreleased(mut ledger: Ledger) -> String {
     let task = |number| TaskId(uuid::Uuid::from_u128(number));
@@ -61,6 +116,7 @@ fn unreleased(mut ledger: Ledger) -> String {
         summary: Some("a summary".into()),
         labels,
         keeps_inputs: false,
+        pinned_key: ledger.circuit(&circuit).map(|key| key.verifying_key),
     };
     let first = NewTask {
         public_inputs: vec![Digest([9; 32])],
@@ -88,10 +144,9 @@ fn unreleased(mut ledger: Ledger) -> String {
             Command::DeleteTask { tenant, task: task(81), input: Some(Digest([93; 32])) },
         ),
     ] {
-        let command = LogCommand::new(command, ledger.rules());
-        apply(&mut ledger, name, &command);
-        writeln!(text, "command {name} {}", hex::encode(codec::encode(&command).unwrap())).unwrap();
+        text += &line_of(&mut ledger, name, command);
     }
+    text += &history_of_circuit(&mut ledger);
     for (key, frame) in
         frames(&ledger).iter().filter(|(key, frame)| before.get(*key) != Some(frame))
     {

@@ -181,6 +181,8 @@ impl CircuitService {
             prepared = prepared => prepared?,
             () = deposed => return Err(self.not_leading()),
         };
+        // The history takes its time from the ledger, whose clock stands while it is idle.
+        self.propose(Command::AdvanceClock { at: self.raft.now() }, request.id()).await?;
         let conflict = match request {
             Request::Key(NewKey { replaces: Some(_), .. }) => {
                 "this key is or was that of a circuit, or the circuit's key was replaced meanwhile; \
@@ -232,7 +234,7 @@ impl CircuitService {
             self.require_accepted(&inspected)?;
         }
         if replace {
-            self.require_worker_for(&inspected)?;
+            self.require_worker_for(&inspected.circuit)?;
         }
         let report = inspected.report.clone();
         // A prepared key can need more memory than the record of an existing version says.
@@ -390,15 +392,15 @@ impl CircuitService {
 
     /// All versions of a name share one queue. So a version that no worker can prove would also
     /// stop the open tasks of the present one.
-    fn require_worker_for(&self, new: &Inspected) -> Result<(), CircuitError> {
-        let (id, memory_max) = (&new.circuit.id, self.raft.fleet().worker_memory_max);
+    pub(super) fn require_worker_for(&self, new: &UserCircuit) -> Result<(), CircuitError> {
+        let (id, memory_max) = (&new.id, self.raft.fleet().worker_memory_max);
         let is_served =
             self.raft.with_ledger(|ledger| ledger.missing_worker(id, memory_max).is_none());
-        if is_served && memory_max.is_some_and(|most| most < new.circuit.memory_bytes) {
+        if is_served && memory_max.is_some_and(|most| most < new.memory_bytes) {
             return Err(CircuitError::Conflict(format!(
                 "no worker has the {} MiB of memory for the new version of {}; start one, or use \
                  another tag",
-                new.circuit.memory_bytes.div_ceil(1 << 20),
+                new.memory_bytes.div_ceil(1 << 20),
                 id.name()
             )));
         }

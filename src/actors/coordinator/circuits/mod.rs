@@ -15,6 +15,7 @@ mod costs;
 mod dev_keys;
 mod downloads;
 mod errors;
+mod history;
 mod inspected;
 mod limits;
 mod moves;
@@ -23,6 +24,7 @@ mod plan;
 mod preparations;
 mod programs;
 mod recheck;
+mod rollback;
 mod streamed;
 #[cfg(test)]
 mod tests;
@@ -34,6 +36,7 @@ pub(crate) use self::checks::WaitingClient;
 pub use self::downloads::CircuitFile;
 pub use self::downloads::Piece;
 pub use self::errors::CircuitError;
+pub use self::history::{HistoryEntry, Obstacle};
 pub(crate) use self::outputs::{hide_unproven_outputs, outputs_of};
 pub use self::plan::Checking;
 pub(crate) use self::plan::{USE_WORKERS, is_witness_checked};
@@ -42,6 +45,7 @@ pub(crate) use self::programs::{
     check_listed, excuse_for_other_signals, needs_input_list, replaces_generator,
     waits_for_input_list,
 };
+pub use self::rollback::GoBack;
 pub(crate) use self::streamed::{ExpectedWitness, wrong_witness};
 pub use self::views::{UserCircuitView, circuit_of, is_visible};
 pub(crate) use self::views::{key_bytes, needs_check};
@@ -179,6 +183,23 @@ impl CircuitService {
     }
 
     async fn propose(&self, command: Command, id: &CircuitId) -> Result<(), CircuitError> {
+        let conflict = || {
+            format!(
+                "circuit {} has other files or another key, or lists other inputs; use another \
+                 tag, or replace it (`--replace`)",
+                id.name()
+            )
+        };
+        self.propose_or(command, id, conflict).await
+    }
+
+    /// `conflict` says what it means if the circuit is not as the command expects.
+    async fn propose_or(
+        &self,
+        command: Command,
+        id: &CircuitId,
+        conflict: impl FnOnce() -> String,
+    ) -> Result<(), CircuitError> {
         let decided = self.raft.propose(command).await.map_err(|error| match error {
             ProposeError::NotLeader { leader } => {
                 CircuitError::NoLeader { leader_address: leader.map(|leader| leader.address) }
@@ -191,10 +212,7 @@ impl CircuitService {
         match decided.reply {
             Ok(_) => Ok(()),
             Err(Rejection::CircuitUnknown) => Err(CircuitError::Unknown(id.clone())),
-            Err(Rejection::CircuitConflict) => Err(CircuitError::Conflict(format!(
-                "circuit {} has other files or another key, or lists other inputs; use another tag, or replace it (`--replace`)",
-                id.name()
-            ))),
+            Err(Rejection::CircuitConflict) => Err(CircuitError::Conflict(conflict())),
             Err(rejection @ Rejection::LimitReached { what: LimitedResource::TenantBytes, .. }) => {
                 Err(CircuitError::Quota(rejection.to_string()))
             }

@@ -57,14 +57,7 @@ impl CircuitService {
 
     /// Names the version of a task, or without one the circuit's current version.
     pub fn version_name(&self, id: &CircuitId, task: Option<&Task>) -> Option<String> {
-        let (files, start) = self.raft.with_ledger(|ledger| {
-            let circuit = task.map_or(ledger.user_circuit(id), |task| ledger.circuit_of(task))?;
-            Some((circuit.fingerprint(), ledger.version_start(id, task)))
-        })?;
-        // The start is hashed, because it counts the tasks of all tenants.
-        let mut name = Digest::of(&[&files.0[..], &start.to_le_bytes()].concat()).to_string();
-        name.truncate(16);
-        Some(name)
+        self.raft.with_ledger(|ledger| ledger.version_name(id, task)).map(|name| name.to_string())
     }
 
     /// The names of a task's public signals, as its own version of the circuit has them. `None` if

@@ -14,6 +14,7 @@ mod events;
 mod key_standing;
 mod large_inputs;
 mod members;
+mod pins;
 mod proposal;
 mod read;
 mod reducer;
@@ -465,6 +466,7 @@ fn rejection_error(rejection: Rejection) -> TaskError {
                 _ => TaskError::Internal(rejection.to_string()),
             }
         }
+        Rejection::OtherKey { .. } | Rejection::NoKeyToPin(_) => TaskError::KeyMismatch(rejection),
         Rejection::BlobUnknown => {
             TaskError::Unavailable("the input was released before its task was stored".into())
         }
@@ -833,6 +835,9 @@ pub enum TaskError {
         .0.name()
     )]
     KeyNotAccepted(CircuitId),
+    /// *Refused*: the circuit does not have the verifying key that the request names.
+    #[error("{0}; nothing was stored")]
+    KeyMismatch(Rejection),
     /// *Refused*: the task has already ended in another way.
     #[error("task {task} is already {}", status.as_str())]
     Finished { task: TaskId, status: TaskStatus },

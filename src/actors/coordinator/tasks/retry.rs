@@ -63,6 +63,7 @@ impl TasksHandle {
             max_attempts: Some(task.max_attempts),
             summary: task.summary,
             labels: task.labels,
+            pinned_key: task.pinned_key,
             ..TaskOptions::default()
         };
         let digest = Some(InputDigest::of_task(id));

@@ -193,6 +193,8 @@ impl TasksHandle {
     async fn admit_witness(&self, task: &NewTask, bytes: u64) -> Result<(), TaskError> {
         let peers = self.parts.input_files.peers().acting_for(Party::Tenant(task.tenant));
         let bytes = InputFile::chunked_bytes(bytes);
+        self.require_pins_known(std::slice::from_ref(task)).await?;
+        self.check_pin(&task.circuit, &task.options)?;
         self.check_large_input(task.tenant, &task.circuit, bytes, true)?;
         let room = peers.with_store(move |store| store.make_room(bytes)).await;
         room.map_err(BlobError::from)?.map_err(BlobError::from)?;

@@ -113,6 +113,7 @@ fn record_document(task: &Task, names: &[String]) -> TaskDocument {
         merkle_root: public_inputs.get("merkle_root").cloned(),
         public_inputs,
         verifying_key,
+        pinned_verifying_key: task.pinned_key.map(|key| key.to_string()),
         attempts: task.latest_attempt.0,
         max_attempts: task.max_attempts,
         attempt_history: history(task),

@@ -8,7 +8,7 @@ use crate::request::{Fields, FromFields as _, Json, bytes32_array, in_range, mem
 use utoipa::ToSchema;
 use zkpnet_actors::coordinator::tasks::Statement;
 use zkpnet_api::CommonOptions;
-use zkpnet_ledger::{Labels, Policy, Priority, TaskOptions};
+use zkpnet_ledger::{Digest, Labels, Policy, Priority, TaskOptions};
 use zkpnet_macros::api_request;
 use zkpnet_proof::{Bytes32, catalog};
 
@@ -167,9 +167,15 @@ impl Validate for CommonOptions {
             max_attempts,
             summary,
             labels,
+            pinned_key: self.verifying_key.as_deref().map(pinned_key).transpose()?,
             ..TaskOptions::default()
         })
     }
+}
+
+pub(crate) fn pinned_key(text: &str) -> Result<Digest, FieldError> {
+    let reason = "must be the 64 lower-case hex digits of a circuit's `verifying_key`";
+    text.parse().map_err(|_| FieldError::new("verifying_key", reason))
 }
 
 fn check_hash(hash: Option<&str>) -> Result<(), FieldError> {

@@ -125,6 +125,7 @@ fn options_are_taken_and_wrong_ones_are_refused() {
         priority: Priority::High,
         deadline_ms: Some(60_000),
         max_attempts: Some(3),
+        pinned_key: None,
         summary: Some("for Ada".into()),
         labels,
         keeps_inputs: true,
