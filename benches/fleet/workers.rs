@@ -85,6 +85,7 @@ impl Simulated {
                 attempt: assignment.attempt,
                 news,
                 cpu_ms: None,
+                effort: None,
                 trace: None,
             };
             let _ = coordinator.report(say(News::Started)).await;

@@ -81,6 +81,53 @@ export interface Timings {
   verifying: number;
 }
 
+/** Where the time of an attempt went, in milliseconds. */
+export interface Steps {
+  queued: number;
+  waiting: number;
+  fetching: number;
+  loading: number;
+  witness: number;
+  proof: number;
+}
+
+/** A sum of usage. It has `day`, `tenant` and `circuit` if the rows are grouped by them. */
+export interface UsageTotals {
+  day?: string;
+  tenant?: string;
+  tenant_number?: number;
+  circuit?: string;
+  completed: number;
+  failed: number;
+  cancelled: number;
+  attempts: number;
+  failed_attempts: number;
+  cpu_ms: number;
+}
+
+/** The usage in a range of days. */
+export interface UsageTotalsAnswer {
+  from: string;
+  to: string;
+  /** Present if the range begins before this day, the first whose usage is still kept. */
+  kept_since?: string;
+  rows: UsageTotals[];
+  total: UsageTotals;
+  success: boolean;
+  request_id: string;
+}
+
+/** Days are those of UTC. The default is the current month. */
+export interface UsageOptions extends WaitOptions {
+  /** Such as `2026-12`. */
+  month?: string;
+  /** Such as `2026-12-01`. */
+  firstDay?: string;
+  lastDay?: string;
+  groupBy?: ("tenant" | "circuit" | "day")[];
+  tenant?: string;
+}
+
 /** An attempt to prove a task. */
 export interface Attempt {
   attempt: number;
@@ -159,6 +206,11 @@ export interface Task {
   completed_at?: string;
   deadline?: string;
   timings_ms?: Timings;
+  steps_ms?: Steps;
+  /** The CPU time of all attempts. */
+  cpu_ms?: number;
+  /** `key:ID`, `jwt:SUBJECT`, `cluster-token` or `anonymous`. */
+  submitted_by?: string;
   as_of?: AsOf;
   success?: boolean;
   request_id?: string;
@@ -460,6 +512,9 @@ export class Client {
 
   /** Returns a proof in the format of another program, for example for `verifyProof`. */
   proof(taskId: string, format?: Format, options?: ExportOptions): Promise<ExportAnswer>;
+
+  /** Adds up tasks and CPU time. */
+  usage(options?: UsageOptions): Promise<UsageTotalsAnswer>;
 
   /** Lists the circuits with their inputs. */
   circuits(options?: WaitOptions): Promise<Circuit[]>;

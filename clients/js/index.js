@@ -199,6 +199,14 @@ export class Client {
     return this.#call("GET", path, undefined, signal);
   }
 
+  async usage(options) {
+    const names = ["month", "firstDay", "lastDay", "groupBy", "tenant", "signal"];
+    const { month, firstDay, lastDay, groupBy, tenant, signal } = known(options, ...names);
+    const query = { month, from: firstDay, to: lastDay, group_by: groupBy?.join(","), tenant };
+    const present = Object.entries(query).filter(([, value]) => value !== undefined);
+    return this.#call("GET", `usage/totals?${new URLSearchParams(present)}`, undefined, signal);
+  }
+
   async circuits(options) {
     const request = ["GET", "circuits", undefined, signalOf(options)];
     return (await this.#allPages(await this.#call(...request), "circuits", ...request)).circuits;

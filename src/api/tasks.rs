@@ -84,6 +84,15 @@ pub struct TaskDocument {
     pub deadline: Option<String>,
     /// How long each step took, in milliseconds.
     pub timings_ms: Option<TimingsDocument>,
+    /// The steps of the attempt that made the proof, or else of the latest one. Absent until its
+    /// worker has reported them.
+    pub steps_ms: Option<StepsDocument>,
+    /// The CPU time of all attempts that workers have reported, in milliseconds.
+    pub cpu_ms: Option<u64>,
+    /// Who submitted the task: `key:` and the id of an API key, `jwt:` and the subject of a token,
+    /// `cluster-token` or `anonymous`. Absent if an earlier release accepted it.
+    #[schema(example = "key:3fa1c05b6d7e8f90")]
+    pub submitted_by: Option<String>,
     /// Why a pending task waits. Absent in lists.
     #[schema(example = "no worker holds circuit merkle-poseidon-20")]
     pub waiting_for: Option<String>,
@@ -114,6 +123,23 @@ pub struct TimingsDocument {
     pub proving: u64,
     /// Verifying the proof. Included in `proving` if worker and coordinator run in one process.
     pub verifying: u64,
+}
+
+/// Where the time of an attempt went, in milliseconds. The steps do not overlap.
+#[api_object(as = Steps)]
+pub struct StepsDocument {
+    /// From the submission until the worker got the task, including earlier attempts.
+    pub queued: u64,
+    /// Waiting in the worker for threads and memory.
+    pub waiting: u64,
+    /// Downloading the circuit's files and a large input, or waiting for another task's download.
+    pub fetching: u64,
+    /// Loading the circuit into memory, or waiting for another task's load.
+    pub loading: u64,
+    /// Computing the witness.
+    pub witness: u64,
+    /// Computing the proof, and the worker's check of it.
+    pub proof: u64,
 }
 
 /// An attempt to prove a task.

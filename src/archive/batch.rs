@@ -164,7 +164,10 @@ impl ArchiveStore {
             content = Content::from_items(items, &settled)?;
         }
         if !content.tasks.is_empty() {
-            write_rows(&transaction, &content.tasks, claim.epoch).await?;
+            match content.tasks.as_released() {
+                Some(tasks) => write_rows(&transaction, &tasks, claim.epoch).await?,
+                None => write_rows(&transaction, &content.tasks, claim.epoch).await?,
+            }
             let ids = content.tasks.ids();
             // Delete attempts that the ledger no longer has (from a lease returned long ago),
             // together with the older state of the task.

@@ -9,9 +9,9 @@ use tokio_postgres::types::FromSql;
 use uuid::Uuid;
 use zkpnet_ledger::stored::cause_from_old;
 use zkpnet_ledger::{
-    Attempt, AttemptEnd, AttemptRecord, Checked, CircuitId, Digest, FailureCause, FailureKind,
-    FailureReason, Priority, Task, TaskId, TaskState, TaskStatus, TenantId, Timings, UnixMillis,
-    WorkerId, WorkerState,
+    Attempt, AttemptEnd, AttemptRecord, CallerId, Checked, CircuitId, Digest, FailureCause,
+    FailureKind, FailureReason, Priority, StepTimes, Task, TaskId, TaskState, TaskStatus, TenantId,
+    Timings, UnixMillis, WorkerId, WorkerState,
 };
 
 /// Escape character for characters that PostgreSQL cannot store, and for itself. A letter follows
@@ -139,6 +139,13 @@ pub(super) const TASK_COLUMNS: &str = "\
     a.attempts, a.workers, a.granted, a.started, a.ended, a.outcomes, a.kinds, a.messages, \
     l.label_names, l.label_values";
 
+/// The further columns of a task since version 3 of the schema.
+pub(super) const TIME_COLUMNS: &str =
+    "t.submitted_by, t.cpu_us, t.waiting_ms, t.fetching_ms, t.loading_ms, t.witness_ms, t.proof_ms";
+/// What stands for them during an upgrade, when the schema is still that of the last release.
+pub(super) const NO_TIME_COLUMNS: &str =
+    "NULL::text AS submitted_by, NULL::bigint AS cpu_us, NULL::bigint AS waiting_ms";
+
 /// The attempts and labels of `t`. They are read in the task's own statement, so that all are from
 /// the same moment.
 pub(super) const PARTS_OF_TASK: &str = "CROSS JOIN LATERAL (SELECT \
@@ -191,10 +198,27 @@ fn read(row: &Row, id: TaskId) -> Result<ArchivedTask, Flaw> {
         latest_attempt: Attempt(small("latest_attempt", get(row, "latest_attempt")?)?),
         attempts_used: small("attempts_used", get(row, "attempts_used")?)?,
         attempts: attempts(row)?,
+        submitted_by: read_text(row, "submitted_by")?
+            .map(|text| known("submitted_by", CallerId::parse(&text)))
+            .transpose()?,
+        cpu_us: get::<Option<i64>>(row, "cpu_us")?.map(from_number),
+        steps: steps(row)?,
         ..Task::new(id, tenant, circuit, millis(get(row, "created_ms")?))
     };
     add_labels(row, &mut task)?;
     Ok(ArchivedTask { task, proof: None, place })
+}
+
+fn steps(row: &Row) -> Result<Option<StepTimes>, Flaw> {
+    let Some(waiting_ms) = get(row, "waiting_ms")? else { return Ok(None) };
+    let ms = |column| small(column, get(row, column)?);
+    Ok(Some(StepTimes {
+        waiting_ms: small("waiting_ms", waiting_ms)?,
+        fetching_ms: ms("fetching_ms")?,
+        loading_ms: ms("loading_ms")?,
+        witness_ms: ms("witness_ms")?,
+        proof_ms: ms("proof_ms")?,
+    }))
 }
 
 fn add_labels(row: &Row, task: &mut Task) -> Result<(), Flaw> {

@@ -12,10 +12,13 @@ use tokio_postgres::Client;
 use zkpnet_base::client::find_source;
 
 /// The name and the SQL of each version of the schema. A released one never changes.
-const MIGRATIONS: [(&str, &str); 2] = [
+const MIGRATIONS: [(&str, &str); 3] = [
     ("V1__archive", include_str!("../../migrations/V1__archive.sql")),
     ("V2__labels", include_str!("../../migrations/V2__labels.sql")),
+    ("V3__times", include_str!("../../migrations/V3__times.sql")),
 ];
+/// How many of them the last release knows. It refuses a schema with more.
+const RELEASED: usize = 2;
 
 pub(super) const PREPARE_SCHEMA: &str = "prepare the archive's schema";
 /// Key of the advisory lock that lets only one process migrate a database at a time: "zkpnetar" in
@@ -32,13 +35,22 @@ impl ArchiveStore {
     /// `Rejected` if the schema belongs to a newer release or was changed, the database role may
     /// not change it, or the database's encoding is not UTF-8.
     pub async fn migrate(&self) -> Result<(), ArchiveError> {
+        self.migrate_to(MIGRATIONS.len()).await
+    }
+
+    /// As [`Self::migrate`], but no further than coordinators of the last release can follow.
+    pub async fn migrate_for_last_release(&self) -> Result<(), ArchiveError> {
+        self.migrate_to(RELEASED).await
+    }
+
+    async fn migrate_to(&self, version: usize) -> Result<(), ArchiveError> {
         let connections = &self.connections;
         let migrations = migrations()?;
         // Dropping the client always ends its session, which releases the lock.
         let mut client = connections.alone(PREPARE_SCHEMA).await?;
         let first_look = async {
             check_encoding(&client).await?;
-            is_up_to_date(&client, &migrations).await
+            has_version(&client, &migrations, version).await
         };
         if connections.bounded(PREPARE_SCHEMA, first_look).await? {
             return Ok(());
@@ -50,11 +62,11 @@ impl ArchiveStore {
         };
         connections.bounded_by(PREPARE_SCHEMA, LIMIT, turn).await?;
         // Another process may have migrated in the meantime.
-        if connections.bounded(PREPARE_SCHEMA, is_up_to_date(&client, &migrations)).await? {
+        if connections.bounded(PREPARE_SCHEMA, has_version(&client, &migrations, version)).await? {
             return Ok(());
         }
         // Grouped migrations share one transaction.
-        let runner = Runner::new(&migrations).set_grouped(true);
+        let runner = Runner::new(&migrations[..version]).set_grouped(true);
         let apply = async { runner.run_async(&mut client).await.map(drop).map_err(not_migrated) };
         connections.bounded_by(PREPARE_SCHEMA, LIMIT, apply).await
     }
@@ -91,9 +103,13 @@ async fn check_encoding(client: &Client) -> Result<(), ArchiveError> {
     Err(rejected(format!("the database's encoding is {encoding}; create it with ENCODING 'UTF8'")))
 }
 
-/// Whether all `migrations` are applied. Fails if others are. refinery has this check too, but only
-/// after a statement that needs the permission to create tables.
-async fn is_up_to_date(client: &Client, migrations: &[Migration]) -> Result<bool, ArchiveError> {
+/// Whether so many of the `migrations` are applied. Fails if others are. refinery has this check
+/// too, but only after a statement that needs the permission to create tables.
+async fn has_version(
+    client: &Client,
+    migrations: &[Migration],
+    wanted: usize,
+) -> Result<bool, ArchiveError> {
     let history = "SELECT to_regclass('refinery_schema_history') IS NOT NULL";
     let has_history: bool =
         client.query_one(history, &[]).await.map_err(failed)?.try_get(0).map_err(failed)?;
@@ -117,7 +133,7 @@ async fn is_up_to_date(client: &Client, migrations: &[Migration]) -> Result<bool
             )));
         }
     }
-    Ok(applied.len() == migrations.len())
+    Ok(applied.len() >= wanted)
 }
 
 #[cfg(test)]

@@ -9,11 +9,12 @@
 use super::ArchiveError;
 use super::connection::{ArchiveStore, Purpose};
 use super::form::{
-    self, ArchivePlace, ArchivedTask, PARTS_OF_TASK, TASK_COLUMNS, archived_task, from_number, get,
-    number,
+    self, ArchivePlace, ArchivedTask, NO_TIME_COLUMNS, PARTS_OF_TASK, TASK_COLUMNS, TIME_COLUMNS,
+    archived_task, from_number, get, number,
 };
 use deadpool_postgres::Object;
 use tokio_postgres::Row;
+use tokio_postgres::error::SqlState;
 use tokio_postgres::types::ToSql;
 use zkpnet_ledger::{TaskFilter, TaskId, TaskStatus, TenantId, UnixMillis};
 
@@ -56,7 +57,7 @@ impl ArchiveStore {
         id: TaskId,
     ) -> Result<Option<ArchivedTask>, ArchiveError> {
         let query = format!(
-            "SELECT {TASK_COLUMNS}, t.proof FROM tasks AS t {PARTS_OF_TASK} \
+            "SELECT {TASK_COLUMNS}, {TIME_COLUMNS}, t.proof FROM tasks AS t {PARTS_OF_TASK} \
              WHERE t.id = $1 AND t.tenant = $2"
         );
         let read = async {
@@ -237,7 +238,8 @@ impl Page<'_> {
             )
         };
         let query = format!(
-            "SELECT {TASK_COLUMNS} FROM ({tasks}) AS t {PARTS_OF_TASK} ORDER BY t.sequence DESC"
+            "SELECT {TASK_COLUMNS}, {TIME_COLUMNS} FROM ({tasks}) AS t {PARTS_OF_TASK} \
+             ORDER BY t.sequence DESC"
         );
         rows(LIST, client, &query, &parameters).await
     }
@@ -269,7 +271,13 @@ async fn rows(
     parameters: &[&(dyn ToSql + Sync)],
 ) -> Result<Vec<Row>, ArchiveError> {
     let failed = |error| ArchiveError::from_driver(operation, &error);
-    let prepared = client.prepare_cached(query).await.map_err(failed)?;
+    let prepared = match client.prepare_cached(query).await {
+        Err(error) if error.code() == Some(&SqlState::UNDEFINED_COLUMN) => {
+            client.prepare_cached(&query.replace(TIME_COLUMNS, NO_TIME_COLUMNS)).await
+        }
+        prepared => prepared,
+    };
+    let prepared = prepared.map_err(failed)?;
     client.query(&prepared, parameters).await.map_err(failed)
 }
 

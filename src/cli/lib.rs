@@ -59,6 +59,7 @@ mod terminal;
 mod tls;
 mod transfer;
 mod tree;
+mod usage;
 mod version;
 mod webhook;
 mod witness;
@@ -173,6 +174,8 @@ pub enum ClientCommand {
     Keys(keys::KeysArgs),
     /// Create and delete tenants, and change their quotas
     Tenant(keys::TenantArgs),
+    /// Show the tasks and the CPU time by tenant, circuit and day
+    Usage(usage::UsageArgs),
     /// Have messages sent to your server when tasks end
     Webhook(webhook::WebhookArgs),
     /// Measure a running service, with the program zkpnet-bench
@@ -254,6 +257,7 @@ pub fn run(command: ClientCommand) -> ExitCode {
         ClientCommand::Merkle(args) => merkle::run(&args),
         ClientCommand::Keys(args) => keys::run(&args),
         ClientCommand::Tenant(args) => keys::run_tenant(&args),
+        ClientCommand::Usage(args) => usage::run(&args),
         ClientCommand::Webhook(args) => webhook::run(&args),
         ClientCommand::Bench(args) => bench::run(&args),
         ClientCommand::Cluster(args) => cluster::run(args),

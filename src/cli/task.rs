@@ -16,7 +16,9 @@ use serde_json::{Map, Value, json};
 use std::path::PathBuf;
 use std::time::Duration;
 use zkpnet_api::json::RawJson;
-use zkpnet_api::{CommonOptions, PriorityName, ProveRequest, TaskDocument, TimingsDocument};
+use zkpnet_api::{
+    CommonOptions, PriorityName, ProveRequest, StepsDocument, TaskDocument, TimingsDocument,
+};
 use zkpnet_offline::typed_file::{is_witness, read_inputs, read_json};
 
 /// Maximum size of inputs that are read into memory.
@@ -367,6 +369,14 @@ fn show(task: &Value, has_waited: bool, service: &ServiceArgs) -> Result<Verdict
     })
 }
 
+fn describe_steps(steps: StepsDocument) -> String {
+    let StepsDocument { queued, waiting, fetching, loading, witness, proof } = steps;
+    format!(
+        "queued {queued}, waiting {waiting}, fetching {fetching}, loading {loading}, \
+         witness {witness}, proof {proof}"
+    )
+}
+
 fn describe(task: TaskDocument) -> String {
     let mut signals = signals::from_task(&task);
     let timings = task.timings_ms.map(|TimingsDocument { queued, proving, verifying }| {
@@ -391,10 +401,13 @@ fn describe(task: TaskDocument) -> String {
         ("error", task.error),
         ("summary", task.summary),
         ("meta", (!task.meta.is_empty()).then(|| json!(task.meta).to_string())),
+        ("submitted_by", task.submitted_by),
         ("created_at", Some(task.created_at)),
         ("started_at", task.started_at),
         ("completed_at", task.completed_at),
         ("timings_ms", timings),
+        ("steps_ms", task.steps_ms.map(describe_steps)),
+        ("cpu_ms", task.cpu_ms.map(|ms| ms.to_string())),
     ];
     let line = |(name, value): (&str, Option<String>)| {
         value.filter(|value| !value.is_empty()).map(|value| format!("{name:15} {value}"))

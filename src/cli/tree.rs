@@ -12,7 +12,18 @@ const GROUPS: [(&str, &[&str]); 5] = [
     ("Make proofs", &["circuit", "task", "proof", "merkle", "webhook"]),
     (
         "Operate the service",
-        &["doctor", "cluster", "keys", "tenant", "config", "tls", "raft", "healthcheck", "bench"],
+        &[
+            "doctor",
+            "cluster",
+            "keys",
+            "tenant",
+            "usage",
+            "config",
+            "tls",
+            "raft",
+            "healthcheck",
+            "bench",
+        ],
     ),
     ("Set up this program", &["context", "completion", "man"]),
 ];

@@ -50,6 +50,7 @@ pub(super) fn configure(config: &mut web::ServiceConfig) {
         .service(http::post("/api/v1/circuits/{id}/rollback", forward::idempotent_write))
         .service(put_or_delete("/api/v1/circuits/{id}/preparation"))
         .service(http::get("/api/v1/usage", forward::get))
+        .service(http::get("/api/v1/usage/totals", forward::get))
         .service(
             http::get("/api/v1/keys", forward::get).route(web::post().to(forward::single_write)),
         )
@@ -109,6 +110,7 @@ fn configure_dashboard(config: &mut web::ServiceConfig) {
         .service(page("/tasks/{id}"))
         .service(page("/tasks/{id}/{file}"))
         .service(page("/circuits"))
+        .service(page("/usage"))
         .service(page("/circuits/{id}"))
         .service(page("/circuits/{id}/{file}"))
         .service(page("/login").route(web::post().to(forward::question)))

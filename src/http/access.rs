@@ -25,7 +25,7 @@ use zkpnet_actors::coordinator::accounts::{Accounts, KeyIdentity};
 use zkpnet_actors::coordinator::circuits::circuit_of;
 use zkpnet_actors::coordinator::raft_node::RaftNodeHandle;
 use zkpnet_ledger::{
-    ApiKey, CircuitId, Digest, IdError, KeyId, KeyRole, Ledger, TenantId, UnixMillis,
+    ApiKey, CallerId, CircuitId, Digest, IdError, KeyId, KeyRole, Ledger, TenantId, UnixMillis,
 };
 
 /// The only route that accepts an API key of one circuit.
@@ -108,6 +108,7 @@ pub const RULES: &[(&str, &str, Permission)] = &[
     ("POST", "/api/v1/proof/generate", PROVE),
     ("POST", "/api/v1/proof/verify", READ),
     ("GET", "/api/v1/usage", READ),
+    ("GET", "/api/v1/usage/totals", READ),
     ("GET", "/api/v1/keys", ADMIN),
     ("POST", "/api/v1/keys", ADMIN),
     ("DELETE", "/api/v1/keys/{id}", ADMIN),
@@ -142,6 +143,7 @@ pub const PAGES: &[(&str, &str, Permission)] = &[
     ("GET", "/circuits", READ),
     ("GET", "/circuits/{id}", READ),
     ("GET", "/circuits/{id}/{file}", READ),
+    ("GET", "/usage", READ),
     ("GET", "/login", Permission::None),
     ("POST", "/login", Permission::None),
     ("POST", "/logout", Permission::None),
@@ -180,6 +182,18 @@ impl Caller {
     /// The circuit that the caller's tenant calls by this name.
     pub(super) fn circuit(&self, name: &str) -> Result<CircuitId, IdError> {
         circuit_of(self.tenant, name)
+    }
+
+    /// Who has sent the request, as tasks remember it.
+    pub(super) fn id(self, request: &HttpRequest, state: &AppState) -> CallerId {
+        match self.key {
+            Some(key) => CallerId::Key(key),
+            None if self.is_identified => {
+                CallerId::of_subject(request.extensions().get::<Subject>().map_or("", |sub| &sub.0))
+            }
+            None if self.is_operator && state.admin.has_token() => CallerId::ClusterToken,
+            None => CallerId::Anonymous,
+        }
     }
 
     pub(super) const fn accounts(self, state: &AppState) -> Accounts<'_> {

@@ -170,6 +170,7 @@ impl Ledger {
                 self.put_back(*task, AttemptEnd::Returned, effects);
                 Ok(Reply::Done)
             }
+            Command::Report(report) => self.take_report(term, report, effects),
             Command::RecallLease { term: proposed, task, attempt, at } => {
                 check_term(*proposed, term)?;
                 self.advance_now(*at);
@@ -279,6 +280,7 @@ impl Ledger {
                 self.note_ended(&circuit, sequence, effects);
             }
             self.release_input(id, effects);
+            self.count_ended(id, effects);
             self.forget_secret_outputs(id, effects);
             self.tell_archive(OutboxItem::Task(id), effects);
             self.tell_webhooks(id, effects);
@@ -347,6 +349,7 @@ impl Ledger {
         self.meta.counters.leases_granted += 1;
         self.change_task(id, effects, |task| {
             task.latest_attempt = attempt;
+            task.steps = None;
             // Most tasks have one attempt. Without this, there would be room for four.
             task.attempts.reserve_exact(1);
             task.attempts.push(AttemptRecord {
@@ -493,6 +496,7 @@ impl Ledger {
         let is_unread = self.rules.keeps_unread_proofs();
         self.change_task(id, effects, |task| {
             task.is_unread = is_unread;
+            task.steps = None;
             end_attempt(task, now, AttemptEnd::Superseded);
             if let Some(record) = task.attempts.iter_mut().find(|record| record.attempt == attempt)
             {

@@ -68,6 +68,18 @@ impl Ledger {
         }
     }
 
+    /// Like [`Self::tell_archive`], for a change that no other event reports. An entry that this
+    /// command has just made stays.
+    pub(super) fn tell_archive_again(&mut self, item: OutboxItem, effects: &mut Effects) {
+        let is_fresh = |position: &u64| effects.touched.contains(&RecordKey::Outbox(*position));
+        if self.outbox.state.policy.is_some()
+            && !self.outbox.places.get(&item).is_some_and(is_fresh)
+        {
+            self.outbox.append(item, effects);
+            effects.events.push(Event::OutboxChanged);
+        }
+    }
+
     /// Whether the ledger may delete the task. It may not while the archive still needs it.
     pub(super) fn may_forget_task(&self, finished: (UnixMillis, TaskId)) -> bool {
         let state = &self.outbox.state;

@@ -4,6 +4,7 @@
 //! which the proposer decided. The ledger rejects the command if its log entry is of another term.
 
 use super::blob_records::{KeyReport, PreparationJob, StagedKey, Staging};
+use super::caller::CallerId;
 use super::digest::Digest;
 use super::ids::{
     Attempt, CircuitId, IdempotencyKey, Incarnation, KeyId, TaskId, TenantId, TenantName, Term,
@@ -14,7 +15,7 @@ use super::record::{
     ApiKey, ArchivePolicy, Circuit, CircuitField, KeyLabel, Policy, Quota, UserCircuit,
 };
 use super::rules::RulesVersion;
-use super::task::{Checked, FailureCause, InputTag, Priority};
+use super::task::{Checked, Effort, FailureCause, InputTag, Priority};
 use super::version_name::VersionName;
 use super::webhooks::WebhookCommand;
 use serde::{Deserialize, Serialize};
@@ -124,6 +125,8 @@ pub enum Command {
         worker: WorkerId,
         at: UnixMillis,
     },
+    /// The end of an attempt with what its worker has measured. Repeating it charges nothing more.
+    Report(Box<AttemptReport>),
     /// The worker was silent for longer than the lease lasts, by the leader's monotonic clock.
     ExpireLease {
         /// The term in which the leader started the timer of the lease.
@@ -277,9 +280,34 @@ impl Command {
                 | Self::FailAttempt { .. }
                 | Self::FailTask { .. }
                 | Self::ReturnLease { .. }
+                | Self::Report(_)
                 | Self::ExpireLease { .. }
                 | Self::RecallLease { .. }
         )
+    }
+
+    /// Adds a measurement to a command with which a worker ends its attempt.
+    #[must_use]
+    pub fn with_effort(self, effort: Option<Effort>) -> Self {
+        let Some(effort) = effort else { return self };
+        let report = |task, attempt, worker, end, at| {
+            Self::Report(Box::new(AttemptReport { task, attempt, worker, end, effort, at }))
+        };
+        match self {
+            Self::CompleteTask { task, attempt, worker, result, at } => {
+                report(task, attempt, worker, Reported::Proof(result), at)
+            }
+            Self::FailAttempt { task, attempt, worker, cause, at } => {
+                report(task, attempt, worker, Reported::Failure(cause), at)
+            }
+            Self::FailTask { task, attempt, worker, cause, at } => {
+                report(task, attempt, worker, Reported::LoneVerdict(cause), at)
+            }
+            Self::ReturnLease { task, attempt, worker, at } => {
+                report(task, attempt, worker, Reported::Return, at)
+            }
+            other => other,
+        }
     }
 
     /// The circuit whose files or key the command changes.
@@ -291,6 +319,45 @@ impl Command {
             Self::RollBack(rollback) => Some(&rollback.circuit),
             Self::RemoveCircuit(id) => Some(id),
             _ => None,
+        }
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AttemptReport {
+    pub task: TaskId,
+    pub attempt: Attempt,
+    pub worker: WorkerId,
+    pub end: Reported,
+    pub effort: Effort,
+    pub at: UnixMillis,
+}
+
+/// How a measured attempt ends.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Reported {
+    /// As [`Command::CompleteTask`].
+    Proof(Box<ProvenResult>),
+    /// As [`Command::FailAttempt`].
+    Failure(FailureCause),
+    /// As [`Command::FailTask`].
+    LoneVerdict(FailureCause),
+    /// As [`Command::ReturnLease`].
+    Return,
+    /// The ledger has ended it already.
+    Nothing,
+}
+
+impl AttemptReport {
+    /// The command that does the same, but charges nothing.
+    pub(super) fn without_effort(&self) -> Command {
+        let Self { task, attempt, worker, end, at, .. } = self.clone();
+        match end {
+            Reported::Proof(result) => Command::CompleteTask { task, attempt, worker, result, at },
+            Reported::Failure(cause) => Command::FailAttempt { task, attempt, worker, cause, at },
+            Reported::LoneVerdict(cause) => Command::FailTask { task, attempt, worker, cause, at },
+            Reported::Return => Command::ReturnLease { task, attempt, worker, at },
+            Reported::Nothing => Command::AdvanceClock { at },
         }
     }
 }
@@ -470,6 +537,8 @@ pub struct TaskOptions {
     pub keeps_inputs: bool,
     /// See [`Task::pinned_key`](super::Task::pinned_key).
     pub pinned_key: Option<Digest>,
+    /// The API sets this. A replay by another caller gets the task as it is.
+    pub submitted_by: Option<CallerId>,
 }
 
 impl Default for TaskOptions {
@@ -482,6 +551,7 @@ impl Default for TaskOptions {
             labels: Labels::default(),
             keeps_inputs: true,
             pinned_key: None,
+            submitted_by: None,
         }
     }
 }

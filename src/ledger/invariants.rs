@@ -63,6 +63,9 @@ impl Ledger {
         if let Some(problem) = self.outbox_problem() {
             return Err(InvariantViolation::Outbox(problem));
         }
+        if let Some(problem) = self.usage_problem() {
+            return Err(InvariantViolation::Counters(problem));
+        }
         self.check_counters()
     }
 

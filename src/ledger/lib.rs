@@ -33,6 +33,7 @@ mod deleted;
 mod deliveries;
 mod departures;
 mod digest;
+mod effort;
 mod eta;
 mod fair_queue;
 mod first_rules;
@@ -76,6 +77,8 @@ mod tenants;
 mod time;
 mod turns;
 mod unread;
+mod usage;
+mod usage_table;
 mod version_name;
 mod versions;
 mod webhooks;
@@ -94,8 +97,8 @@ pub use caller::CallerId;
 pub use candidates::{CircuitPause, FleetMember};
 pub use claims::Recall;
 pub use command::{
-    BlobCommand, CheckedKey, Command, KeyChange, NewTask, PreparationCommand, ProvenResult,
-    PutCircuit, Rollback, TaskOptions,
+    AttemptReport, BlobCommand, CheckedKey, Command, KeyChange, NewTask, PreparationCommand,
+    ProvenResult, PutCircuit, Reported, Rollback, TaskOptions,
 };
 pub use conventions::Conventions;
 pub use digest::{Digest, DigestError};
@@ -117,8 +120,8 @@ pub use query::{TaskFilter, TaskPage, WaitingFor};
 pub use record::{
     ApiKey, ArchivePolicy, ArchiveState, CheckInputs, Circuit, CircuitField, CircuitVersion,
     Counters, DeletedTenant, FileRef, FormerVersion, KeyRole, Meta, OutboxEntry, OutboxItem,
-    Policy, Quota, Record, RecordKey, SignOuts, Tenant, TimeGap, UserCircuit, WORKER_CAPACITY_MAX,
-    Worker, WorkerState,
+    Policy, Quota, Record, RecordKey, SignOuts, Tenant, TimeGap, UnmeasuredAttempt, UserCircuit,
+    WORKER_CAPACITY_MAX, Worker, WorkerState,
 };
 pub use record::{Gone, KeptVersion, KeyLabel, Revision, RevisionState};
 pub use replays::MISMATCHES_MAX;
@@ -128,9 +131,11 @@ pub use rules::RulesVersion;
 pub use state::Ledger;
 pub use submit::{PUBLIC_SIGNALS_CEILING, USERS_PUBLIC_INPUTS_MAX};
 pub use task::{
-    AttemptEnd, AttemptRecord, Checked, FailureCause, FailureKind, FailureReason, InputTag, Lease,
-    Priority, Task, TaskState, TaskStatus, Timings,
+    AttemptEnd, AttemptRecord, Checked, Effort, FailureCause, FailureKind, FailureReason, InputTag,
+    Lease, Priority, StepTimes, Task, TaskState, TaskStatus, Timings,
 };
+pub use usage::USAGE_DAYS_MAX;
+pub use usage_table::{Day, UsageKey, UsageRow, UsageTotals};
 pub use version_name::{VersionName, VersionNameError};
 pub use versions::Needs;
 pub use webhooks::{

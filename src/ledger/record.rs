@@ -4,11 +4,12 @@ use super::blob_records::{BlobKey, BlobRecord, KeyReport, Preparation};
 use super::digest::Digest;
 use super::history::ChangeId;
 use super::ids::{
-    CircuitId, Incarnation, KeyId, LogIndex, TaskId, TenantId, TenantName, UnixMillis, WebhookId,
-    WorkerId,
+    Attempt, CircuitId, Incarnation, KeyId, LogIndex, TaskId, TenantId, TenantName, UnixMillis,
+    WebhookId, WorkerId,
 };
 use super::rules::RulesVersion;
 use super::task::Task;
+use super::usage_table::{UsageKey, UsageRow};
 use super::version_name::VersionName;
 use super::webhooks::{Delivery, DeliveryId, Webhook};
 use serde::{Deserialize, Serialize};
@@ -401,6 +402,8 @@ pub enum RecordKey {
     SignOuts(KeyId),
     CircuitFields(CircuitId),
     CircuitOfKey(KeyId),
+    Usage(UsageKey),
+    Unmeasured(TaskId),
     /// An entry of a circuit's history, by [`Revision::number`].
     Revision(CircuitId, u64),
     /// The name of a [`Self::CircuitVersion`].
@@ -478,6 +481,8 @@ pub enum Record {
     CircuitFields(CircuitId, Vec<CircuitField>),
     /// The only circuit that an API key can prove. This stays if the circuit is removed.
     CircuitOfKey(KeyId, CircuitId),
+    Usage(UsageRow),
+    Unmeasured(UnmeasuredAttempt),
     Revision(Revision),
     /// The name of a version of earlier rules is not stored, but follows from its record.
     VersionName(CircuitId, u64, VersionName),
@@ -514,6 +519,8 @@ impl Record {
             }
             Self::VersionName(id, after, _) => RecordKey::VersionName(id.clone(), *after),
             Self::WithdrawnKey(place) => RecordKey::WithdrawnKey(*place),
+            Self::Usage(row) => RecordKey::Usage(row.key.clone()),
+            Self::Unmeasured(attempt) => RecordKey::Unmeasured(attempt.task),
         }
     }
 }
@@ -524,6 +531,17 @@ pub struct Tenant {
     pub name: TenantName,
     pub quota: Quota,
     pub created_at: UnixMillis,
+}
+
+/// An attempt of a deleted task whose worker has not reported its CPU time yet.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UnmeasuredAttempt {
+    pub task: TaskId,
+    pub tenant: TenantId,
+    pub circuit: CircuitId,
+    pub attempt: Attempt,
+    pub worker: WorkerId,
+    pub ended_at: UnixMillis,
 }
 
 /// What stays of a deleted tenant.

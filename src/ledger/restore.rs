@@ -69,6 +69,8 @@ impl Ledger {
                 self.deleted_tenants.get(id).cloned().map(Record::DeletedTenant)
             }
             RecordKey::SignOuts(id) => self.sign_outs.get(id).cloned().map(Record::SignOuts),
+            RecordKey::Usage(key) => self.usage_table.get(key).cloned().map(Record::Usage),
+            RecordKey::Unmeasured(id) => self.unmeasured.get(id).cloned().map(Record::Unmeasured),
             RecordKey::CircuitFields(id) => {
                 Some(Record::CircuitFields(id.clone(), self.circuit_fields.get(id)?.clone()))
             }
@@ -115,6 +117,8 @@ impl Ledger {
             .chain(self.deleted_tenants.values().cloned().map(Record::DeletedTenant))
             .chain(self.sign_outs.values().cloned().map(Record::SignOuts))
             .chain(fields.chain(of_keys).filter_map(|key| self.record(&key)))
+            .chain(self.usage_table.rows().cloned().map(Record::Usage))
+            .chain(self.unmeasured.values().cloned().map(Record::Unmeasured))
             .chain(self.history_records())
     }
 
@@ -182,6 +186,8 @@ impl Ledger {
             Record::Blob(record) => self.blobs.insert(record),
             Record::DeletedTenant(it) => self.deleted_tenants.insert(it.id, it).is_none(),
             Record::SignOuts(ended) => self.sign_outs.insert(ended.key, ended).is_none(),
+            Record::Usage(row) => self.usage_table.add(row),
+            Record::Unmeasured(due) => self.unmeasured.insert(due.task, due).is_none(),
             Record::CircuitFields(id, all) => self.circuit_fields.insert(id, all).is_none(),
             Record::CircuitOfKey(key, id) => self.circuits_of_keys.insert(key, id).is_none(),
             Record::Revision(revision) => {

@@ -83,6 +83,8 @@ impl RulesVersion {
         8 has_programs_without_names,
         /// A task may have more than 2,048 public signals.
         8 has_widest_tasks,
+        /// Workers' measurements are recorded, and usage is added up.
+        9 records_usage,
         /// A retry is decided by its inputs as well.
         9 compares_inputs,
         /// A proof stays until it is received or deleted.

@@ -9,11 +9,12 @@ use super::index::Indices;
 use super::pace::Paces;
 use super::record::{
     ApiKey, Circuit, CircuitField, CircuitVersion, DeletedTenant, Meta, Outbox, Revision, SignOuts,
-    Tenant, TimeGap, UserCircuit, Worker,
+    Tenant, TimeGap, UnmeasuredAttempt, UserCircuit, Worker,
 };
 use super::rules::RulesVersion;
 use super::shares::Shares;
 use super::task::Task;
+use super::usage_table::UsageTable;
 use super::version_name::VersionName;
 use super::webhooks::{Delivery, DeliveryId, Webhook};
 use std::collections::{BTreeMap, BTreeSet};
@@ -50,6 +51,8 @@ pub struct Ledger {
     pub(super) circuit_fields: BTreeMap<CircuitId, Vec<CircuitField>>,
     pub(super) circuits_of_keys: BTreeMap<KeyId, CircuitId>,
     pub(super) blobs: BlobTable,
+    pub(super) usage_table: UsageTable,
+    pub(super) unmeasured: BTreeMap<TaskId, UnmeasuredAttempt>,
     /// The order of the tasks' latest changes.
     pub(super) history: History,
     pub(super) index: Indices,

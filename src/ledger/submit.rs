@@ -187,6 +187,7 @@ impl Ledger {
             input_tag: new.input_tag.clone(),
             batch,
             labels: options.labels,
+            submitted_by: options.submitted_by,
             summary: options.summary,
             priority: options.priority,
             deadline: options.deadline_ms.map(|after| now.plus(after)),

@@ -2,6 +2,7 @@
 //! attempts. It stays in memory for as long as the ledger knows the task. The sealed input and the
 //! proof are bodies, which the state machine keeps on disk.
 
+use super::caller::CallerId;
 use super::digest::Digest;
 use super::ids::{
     Attempt, CircuitId, IdempotencyKey, Incarnation, LogIndex, TaskId, TenantId, UnixMillis,
@@ -221,6 +222,14 @@ pub struct Task {
     /// Oldest first. Contains all attempts that were used up, and the latest few that were
     /// returned.
     pub attempts: Vec<AttemptRecord>,
+    /// `None` if the task was accepted under earlier rules.
+    pub submitted_by: Option<CallerId>,
+    /// The CPU time of all measured attempts, in microseconds. `None` if there is none.
+    pub cpu_us: Option<u64>,
+    /// The steps of [`Self::deciding_attempt`], once its worker has reported them.
+    pub steps: Option<StepTimes>,
+    /// The attempts on record that are part of `cpu_us`.
+    pub measured: Vec<Attempt>,
     /// The log entry of the latest change. `None` if that was under rules that did not record it.
     pub changed_in: Option<LogIndex>,
     /// Whether the task has a proof that no client, webhook or archive is known to have.
@@ -257,6 +266,10 @@ impl Task {
             latest_attempt: Attempt(0),
             attempts_used: 0,
             attempts: Vec::new(),
+            submitted_by: None,
+            cpu_us: None,
+            steps: None,
+            measured: Vec::new(),
             changed_in: None,
             is_unread: false,
         }
@@ -312,6 +325,27 @@ impl Task {
         let changed = self.finished_at().or_else(of_lease).or_else(latest_end);
         changed.unwrap_or(self.created_at)
     }
+}
+
+/// What a worker has measured of one attempt.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Effort {
+    /// The CPU time of all its threads and programs, in microseconds.
+    pub cpu_us: u64,
+    pub steps: StepTimes,
+}
+
+/// How an attempt's time on its worker is divided. The steps do not overlap.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StepTimes {
+    /// For threads and memory that other tasks had.
+    pub waiting_ms: u32,
+    /// Downloading files, or waiting while another task did that for the same circuit.
+    pub fetching_ms: u32,
+    /// Loading the circuit into memory, or waiting while another task did that.
+    pub loading_ms: u32,
+    pub witness_ms: u32,
+    pub proof_ms: u32,
 }
 
 /// The durations of a completed task.

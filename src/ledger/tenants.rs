@@ -22,6 +22,7 @@ impl Ledger {
         }
         let uncleared = self.deleted_tenants.values().filter(|it| !it.is_cleared()).count();
         check_limit(self.tenants.len() + uncleared, Policy::TENANTS_MAX, LimitedResource::Tenants)?;
+        self.check_room_for_usage()?;
         // No number is used again, because the archive refers to it.
         let latest = self.tenants.keys().next_back().max(self.deleted_tenants.keys().next_back());
         let id = TenantId(latest.unwrap_or(&TenantId::DEFAULT).0 + 1);

@@ -149,6 +149,7 @@ impl Ledger {
                 effects.touched.insert(RecordKey::Forgotten(task.tenant));
             }
             self.first_rules.forget(&task);
+            self.await_measurement(&task, effects);
         }
         self.meta.counters.tasks_forgotten += 1;
         effects.touched.insert(RecordKey::Task(id));
@@ -247,6 +248,7 @@ impl Ledger {
         self.redate_blobs(to, effects);
         self.redate_revisions(to, effects);
         self.redate_deletions(to, effects);
+        self.redate_usage(effects);
         self.index = self.indices_of_records();
         self.rebuild_turns();
         self.restart_backfill(effects);

@@ -4,7 +4,7 @@
 //! that the thread has waited for.
 
 use std::cell::Cell;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use zkpnet_system::cpu_times;
 
 thread_local! {
@@ -24,14 +24,18 @@ pub fn add(time: Duration) {
     ADDED.set(ADDED.get() + time);
 }
 
-/// Runs work that may start a thread and wait for its end. That thread's clock is out of reach, so
-/// an upper bound is added: it has used no more than the elapsed time, nor than the whole process.
-/// The bound is close unless the machine is overloaded while this process does other work.
-pub fn with_helper_thread<T>(work: impl FnOnce() -> T) -> T {
-    let (began, [own_before, all_before]) = (Instant::now(), cpu_times());
-    let result = work();
-    let [own, all] = cpu_times();
-    let both = all.saturating_sub(all_before).min(began.elapsed());
-    add(both.saturating_sub(own.saturating_sub(own_before)));
+/// The balance of this thread's account.
+pub fn balance() -> Duration {
+    let [own, _] = cpu_times();
+    own.saturating_sub(TAKEN.get()) + ADDED.get()
+}
+
+/// Runs work that measures the CPU time of this thread together with that of the threads that it
+/// starts. The latter goes to this thread's account.
+pub fn with_helper_threads<T>(work: impl FnOnce() -> (T, Duration)) -> T {
+    let [own_before, _] = cpu_times();
+    let (result, together) = work();
+    let [own, _] = cpu_times();
+    add(together.saturating_sub(own.saturating_sub(own_before)));
     result
 }

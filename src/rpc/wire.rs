@@ -17,8 +17,8 @@ use zkpnet_actors::worker::prover_pool::CurrentCircuit;
 use zkpnet_base::telemetry::trace::TraceContext;
 use zkpnet_ledger::stored::CAPABILITIES_FOR_OLD_RULES;
 use zkpnet_ledger::{
-    Attempt, CircuitId, Digest, FailureCause, FailureKind, Incarnation, PUBLIC_SIGNALS_CEILING,
-    TaskId, WorkerId,
+    Attempt, CircuitId, Digest, Effort, FailureCause, FailureKind, Incarnation,
+    PUBLIC_SIGNALS_CEILING, StepTimes, TaskId, WorkerId,
 };
 use zkpnet_proof::circuit::{NamedFiles, Shortcuts};
 use zkpnet_proof::{Bytes32, CircuitInput, MerkleWitness, UserInput};
@@ -34,6 +34,8 @@ pub(super) mod proto {
 const PROOF_BYTES_MAX: usize = 4096 + 32 * PUBLIC_SIGNALS_CEILING;
 /// The most bytes of a self-test's keys and proofs. A key has about one thousand.
 const SELF_TEST_BYTES_MAX: usize = 4096;
+/// The most CPU time of one attempt: a day on a thousand cores. A wrong number costs no proof.
+const CPU_US_MAX: u64 = 1_000 * 24 * 3_600_000_000;
 /// The most leases, circuits or keys in one message.
 const NAMES_MAX: usize = 8192;
 
@@ -248,6 +250,7 @@ pub(super) fn report(request: proto::ReportRequest) -> Result<Report, Status> {
     let news = match request.news.ok_or_else(|| malformed("news"))? {
         Said::Started(_) => News::Started,
         Said::GivenBack(_) => News::GivenBack,
+        Said::Stopped(_) => News::Stopped,
         Said::Proven(proven) if proven.proof.len() > PROOF_BYTES_MAX => {
             return Err(malformed("proven.proof"));
         }
@@ -266,6 +269,7 @@ pub(super) fn report(request: proto::ReportRequest) -> Result<Report, Status> {
         attempt,
         news,
         cpu_ms: request.cpu_ms,
+        effort: request.effort.map(effort),
         trace,
     })
 }
@@ -275,6 +279,7 @@ pub(super) fn report_message(report: &Report) -> proto::ReportRequest {
     let news = match &report.news {
         News::Started => Said::Started(proto::Started {}),
         News::GivenBack => Said::GivenBack(proto::GivenBack {}),
+        News::Stopped => Said::Stopped(proto::Stopped {}),
         News::Proven { proof, proving, checked: _ } => Said::Proven(proto::Proven {
             proof: proof.clone(),
             proving_ms: zkpnet_base::common::nearest_millis(*proving),
@@ -284,12 +289,25 @@ pub(super) fn report_message(report: &Report) -> proto::ReportRequest {
     };
     proto::ReportRequest {
         cpu_ms: report.cpu_ms,
+        effort: report.effort.map(effort_message),
         worker: report.worker.as_str().to_owned(),
         lease: Some(lease_message(report.task, report.attempt)),
         news: Some(news),
         traceparent: traceparent(report.trace),
         session: report.session,
     }
+}
+
+fn effort(message: proto::Effort) -> Effort {
+    let proto::Effort { cpu_us, waiting_ms, fetching_ms, loading_ms, witness_ms, proof_ms } =
+        message;
+    let steps = StepTimes { waiting_ms, fetching_ms, loading_ms, witness_ms, proof_ms };
+    Effort { cpu_us: cpu_us.min(CPU_US_MAX), steps }
+}
+
+const fn effort_message(Effort { cpu_us, steps }: Effort) -> proto::Effort {
+    let StepTimes { waiting_ms, fetching_ms, loading_ms, witness_ms, proof_ms } = steps;
+    proto::Effort { cpu_us, waiting_ms, fetching_ms, loading_ms, witness_ms, proof_ms }
 }
 
 fn traceparent(span: Option<TraceContext>) -> String {
@@ -525,6 +543,7 @@ mod tests {
             attempt: Attempt(2),
             news: News::Failed(FailureCause::new(FailureKind::InvalidProof, "x")),
             cpu_ms: None,
+            effort: None,
             trace: None,
         });
         assert!(report(good.clone()).is_ok());

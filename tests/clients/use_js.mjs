@@ -42,6 +42,8 @@ assert.equal((await client.waitAll(ids)).status, "finished");
 const again = { idempotencyKey: "b" };
 assert.equal(await client.submit(merkle, again), await client.submit(merkle, again));
 assert((await client.circuits()).some((it) => it.circuit === "age-check:latest"));
+const usage = await client.usage({ firstDay: "2020-01-01", groupBy: ["circuit"] });
+assert(usage.rows.some((row) => row.circuit === "age-check:latest" && row.completed > 0 && row.cpu_ms > 0));
 
 // After the first event the connection is lost. No event is missed, and none comes twice.
 const taskId = await client.submit(merkle);

@@ -9,6 +9,7 @@ import os
 import secrets
 import sys
 from collections.abc import Callable
+from datetime import date
 from pathlib import Path
 from typing import Any
 
@@ -45,6 +46,8 @@ def tasks_are_proved_once_although_answers_are_lost(client: zkpnet.Client) -> No
     assert client.wait_all(ids)["status"] == "finished"
     assert client.submit(MERKLE, idempotency_key="a") == client.submit(MERKLE, idempotency_key="a")
     assert "age-check:latest" in [circuit["circuit"] for circuit in client.circuits()]
+    usage = client.usage(first_day=date(2020, 1, 1), group_by=["circuit"])
+    assert any(row["circuit"] == "age-check:latest" and row["cpu_ms"] for row in usage["rows"])
 
     # After the first event the connection is lost. No event is missed, and none comes twice.
     last = client.submit(MERKLE)

@@ -11,10 +11,10 @@ import secrets
 import time
 from collections.abc import AsyncGenerator, Callable, Coroutine, Iterator, Mapping, Sequence
 from contextlib import aclosing, contextmanager
-from datetime import datetime
+from datetime import date, datetime
 from functools import partial, update_wrapper
 from itertools import chain, repeat
-from typing import Any, Concatenate, ParamSpec, TypeVar, cast
+from typing import Any, Concatenate, Literal, ParamSpec, TypeVar, cast
 from urllib.parse import quote, urlencode
 
 from .batches import BATCH_MAX, submit_all
@@ -50,6 +50,7 @@ from .types import (
     Submission,
     Task,
     TaskChanged,
+    UsageTotalsAnswer,
 )
 from .witnesses import has_binary_witness, in_base64, submit_witness
 
@@ -319,6 +320,21 @@ class AsyncClient:
         """
         path = f"tasks/{quote(task_id, safe='')}/proof?{_export_query(format, dev_key)}"
         return cast(ExportAnswer, await self._call("GET", path))
+
+    async def usage(
+        self,
+        *,
+        month: str | None = None,
+        first_day: date | None = None,
+        last_day: date | None = None,
+        group_by: Sequence[Literal["tenant", "circuit", "day"]] = ("tenant", "circuit"),
+        tenant: str | None = None,
+    ) -> UsageTotalsAnswer:
+        """Adds up tasks and CPU time in a month such as `2026-12`, or in a range of days in UTC."""
+        days = {"from": first_day, "to": last_day}
+        ends = {name: f"{day:%Y-%m-%d}" for name, day in days.items() if day}
+        query = _filters(None, month=month, group_by=",".join(group_by), tenant=tenant) | ends
+        return cast(UsageTotalsAnswer, await self._call("GET", f"usage/totals?{urlencode(query)}"))
 
     async def circuits(self) -> list[Circuit]:
         """Lists the circuits with their inputs."""
@@ -678,6 +694,7 @@ class Client:
     delete_task = _call(AsyncClient.delete_task)
     retry = _call(AsyncClient.retry)
     proof = _call(AsyncClient.proof)
+    usage = _call(AsyncClient.usage)
     circuits = _call(AsyncClient.circuits)
     add_circuit = _call(AsyncClient.add_circuit)
     remove_circuit = _call(AsyncClient.remove_circuit)

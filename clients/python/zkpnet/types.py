@@ -77,6 +77,47 @@ class Timings(TypedDict):
     verifying: int
 
 
+class Steps(TypedDict):
+    """Where the time of an attempt went, in milliseconds."""
+
+    queued: int
+    waiting: int
+    fetching: int
+    loading: int
+    witness: int
+    proof: int
+
+
+class UsageTotals(TypedDict):
+    """A sum of usage. It has `day`, `tenant` and `circuit` if the rows are grouped by them."""
+
+    day: NotRequired[str]
+    tenant: NotRequired[str]
+    tenant_number: NotRequired[int]
+    circuit: NotRequired[str]
+    completed: int
+    failed: int
+    cancelled: int
+    attempts: int
+    failed_attempts: int
+    cpu_ms: int
+
+
+# `from` is a keyword, so this cannot be a class.
+UsageTotalsAnswer = TypedDict(
+    "UsageTotalsAnswer",
+    {
+        "from": str,
+        "to": str,
+        "kept_since": NotRequired[str],
+        "rows": list[UsageTotals],
+        "total": UsageTotals,
+        "success": bool,
+        "request_id": str,
+    },
+)
+
+
 class Attempt(TypedDict):
     """An attempt to prove a task."""
 
@@ -157,6 +198,11 @@ class Task(TypedDict):
     """When the task was completed, failed or was cancelled."""
     deadline: NotRequired[str]
     timings_ms: NotRequired[Timings]
+    steps_ms: NotRequired[Steps]
+    cpu_ms: NotRequired[int]
+    """The CPU time of all attempts."""
+    submitted_by: NotRequired[str]
+    """`key:ID`, `jwt:SUBJECT`, `cluster-token` or `anonymous`."""
     as_of: NotRequired[AsOf]
     success: NotRequired[bool]
     request_id: NotRequired[str]

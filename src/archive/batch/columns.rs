@@ -87,6 +87,18 @@ macro_rules! columns {
             $( $field: Vec<$type>, )*
         }
 
+        impl $name {
+            fn columns() -> Vec<Column> {
+                vec![$(
+                    Column {
+                        name: stringify!($field),
+                        element: $element,
+                        made_by: columns!(@made_by $($made_by)?),
+                    },
+                )*]
+            }
+        }
+
         impl Columns for $name {
             fn is_empty(&self) -> bool {
                 let lengths = [$( self.$field.len(), )*];
@@ -98,16 +110,8 @@ macro_rules! columns {
             }
 
             fn statement(&self) -> &'static str {
-                static STATEMENT: LazyLock<String> = LazyLock::new(|| {
-                    let columns = [$(
-                        Column {
-                            name: stringify!($field),
-                            element: $element,
-                            made_by: columns!(@made_by $($made_by)?),
-                        },
-                    )*];
-                    upsert($table, &$key, &columns, $has_epoch)
-                });
+                static STATEMENT: LazyLock<String> =
+                    LazyLock::new(|| upsert($table, &$key, &$name::columns(), $has_epoch));
                 STATEMENT.as_str()
             }
 
@@ -152,12 +156,54 @@ columns! {
         public_inputs: "bytea" Vec<u8> as "ARRAY(SELECT substring({} FROM 32 * i + 1 FOR 32) \
             FROM generate_series(0, length({}) / 32 - 1) AS i ORDER BY i)",
         proof: "bytea" Option<Vec<u8>>,
+        submitted_by: "text" Option<String>,
+        cpu_us: "bigint" Option<i64>,
+        waiting_ms: "bigint" Option<i64>,
+        fetching_ms: "bigint" Option<i64>,
+        loading_ms: "bigint" Option<i64>,
+        witness_ms: "bigint" Option<i64>,
+        proof_ms: "bigint" Option<i64>,
+    }
+}
+
+/// Rows of `tasks` in the columns that the last release's schema has.
+pub(super) struct ReleasedTaskColumns<'a>(&'a TaskColumns);
+
+impl ReleasedTaskColumns<'_> {
+    const COUNT: usize = 26;
+}
+
+impl Columns for ReleasedTaskColumns<'_> {
+    fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    fn has_epoch(&self) -> bool {
+        true
+    }
+
+    fn statement(&self) -> &'static str {
+        static STATEMENT: LazyLock<String> = LazyLock::new(|| {
+            upsert("tasks", &["id"], &TaskColumns::columns()[..ReleasedTaskColumns::COUNT], true)
+        });
+        STATEMENT.as_str()
+    }
+
+    fn parameters(&self) -> Vec<&(dyn ToSql + Sync)> {
+        self.0.parameters().into_iter().take(Self::COUNT).collect()
     }
 }
 
 impl TaskColumns {
     pub(super) fn ids(&self) -> &[Uuid] {
         &self.id
+    }
+
+    /// `None` if a row needs a later column. No task does before the ledger's rules are raised.
+    pub(super) fn as_released(&self) -> Option<ReleasedTaskColumns<'_>> {
+        let is_enough = self.submitted_by.iter().all(Option::is_none)
+            && self.cpu_us.iter().chain(&self.waiting_ms).all(Option::is_none);
+        is_enough.then_some(ReleasedTaskColumns(self))
     }
 
     /// Adds a row.
@@ -193,7 +239,18 @@ impl TaskColumns {
         self.proof.push(proof.map(<[u8]>::to_vec));
         self.add_completion(&task.state);
         self.add_failure(&task.state);
+        self.add_times(task);
         Ok(())
+    }
+
+    fn add_times(&mut self, task: &Task) {
+        self.submitted_by.push(task.submitted_by.as_ref().map(|id| form::text(&id.to_string())));
+        self.cpu_us.push(task.cpu_us.map(number));
+        self.waiting_ms.push(task.steps.map(|steps| steps.waiting_ms.into()));
+        self.fetching_ms.push(task.steps.map(|steps| steps.fetching_ms.into()));
+        self.loading_ms.push(task.steps.map(|steps| steps.loading_ms.into()));
+        self.witness_ms.push(task.steps.map(|steps| steps.witness_ms.into()));
+        self.proof_ms.push(task.steps.map(|steps| steps.proof_ms.into()));
     }
 
     fn add_completion(&mut self, state: &TaskState) {

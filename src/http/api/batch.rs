@@ -126,7 +126,8 @@ pub(super) struct BatchResponse {
 )]
 pub(crate) async fn submit(call: Call, payload: Payload) -> ApiResult {
     let idempotency_key = idempotency_key(call.request.headers())?;
-    let (orders, _room) = read_body(&call.request, payload, &call.limits, decode_batch).await?;
+    let (mut orders, _room) = read_body(&call.request, payload, &call.limits, decode_batch).await?;
+    orders.iter_mut().for_each(|order| order.options.submitted_by = Some(call.caller_id()));
     if let Some(place) = orders
         .iter()
         .position(|it| it.idempotency_key.is_some() && it.idempotency_key == idempotency_key)

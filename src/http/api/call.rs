@@ -10,7 +10,7 @@ use std::future::{Ready, ready};
 use std::time::Duration;
 use zkpnet_actors::coordinator::intake::{Intake, ProofRequest};
 use zkpnet_actors::coordinator::tasks::Receipt;
-use zkpnet_ledger::{CircuitId, IdempotencyKey};
+use zkpnet_ledger::{CallerId, CircuitId, IdempotencyKey};
 
 pub(crate) type ApiResult = Result<HttpResponse, Problem>;
 
@@ -38,6 +38,11 @@ impl Call {
         self.state.intake(self.caller.tenant, self.caller.key)
     }
 
+    /// What a task that this request submits records as its sender.
+    pub(super) fn caller_id(&self) -> CallerId {
+        self.caller.id(&self.request, &self.state)
+    }
+
     /// Counts a submission against the tenant's rate, unless it is a retry.
     pub(super) async fn count(&self, key: Option<&IdempotencyKey>) -> Result<(), Problem> {
         let is_new = self.intake().earlier(key).await.is_none();
@@ -45,7 +50,8 @@ impl Call {
     }
 
     /// Counts a submission, and hands it over.
-    pub(super) async fn submit(&self, order: ProofRequest) -> Result<Receipt, Problem> {
+    pub(super) async fn submit(&self, mut order: ProofRequest) -> Result<Receipt, Problem> {
+        order.options.submitted_by = Some(self.caller_id());
         let key = order.idempotency_key.clone();
         self.count(key.as_ref()).await?;
         let receipt = self.intake().submit_one(order, span_of(&self.request)).await?;
@@ -57,9 +63,10 @@ impl Call {
     pub(super) async fn submit_in_time(
         &self,
         circuit: &CircuitId,
-        order: ProofRequest,
+        mut order: ProofRequest,
         limit: Duration,
     ) -> Result<Receipt, Problem> {
+        order.options.submitted_by = Some(self.caller_id());
         let is_new = self.intake().earlier(order.idempotency_key.as_ref()).await.is_none();
         let admit = || self.state.tasks.admit_call(self.caller.tenant, circuit, limit);
         let _admitted = is_new.then(admit).transpose()?;

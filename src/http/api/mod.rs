@@ -27,6 +27,7 @@ mod snarkjs;
 pub(super) mod tasks;
 pub(super) mod tenants;
 pub(super) mod uploads;
+pub(super) mod usage;
 pub(super) mod user_circuits;
 pub(super) mod verify;
 pub(super) mod versions;

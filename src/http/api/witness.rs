@@ -31,7 +31,8 @@ pub(super) async fn stream(
     idempotency_key: Option<IdempotencyKey>,
 ) -> Result<Receipt, Problem> {
     let (Call { request, state, limits, .. }, caller) = (call, call.caller);
-    let (bytes, options) = head(request, limits)?;
+    let (bytes, mut options) = head(request, limits)?;
+    options.submitted_by = Some(call.caller_id());
     let key = idempotency_key.clone();
     let circuit = call.intake().circuit(circuit, key.as_ref()).await?;
     call.count(key.as_ref()).await?;

@@ -23,17 +23,20 @@ mod login;
 mod overview;
 mod plot;
 mod search;
+mod steps;
 mod task_list;
 mod task_page;
 mod time_range;
 mod timeline;
 mod times;
+mod usage_page;
 mod words;
 
 pub(super) use circuit_pages::{file as circuit_file, list as circuits, one as circuit};
 pub(super) use login::{log_in, log_out, login, refusal};
 pub(super) use task_list::list as tasks;
 pub(super) use task_page::{file as task_file, one as task};
+pub(super) use usage_page::show as usage;
 
 use super::access::Caller;
 use super::problem::{Problem, ProblemCode};
@@ -130,13 +133,15 @@ enum Section {
     Overview,
     Tasks,
     Circuits,
+    Usage,
 }
 
 /// The links at the top of a page.
-const SECTIONS: [(Section, &str, &str); 3] = [
+const SECTIONS: [(Section, &str, &str); 4] = [
     (Section::Overview, "/", "Overview"),
     (Section::Tasks, "/tasks", "Tasks"),
     (Section::Circuits, "/circuits", "Circuits"),
+    (Section::Usage, "/usage", "Usage"),
 ];
 
 /// A page for a person who may see something.
@@ -306,6 +311,8 @@ mod tests {
             include_str!("plot.rs"),
             include_str!("time_range.rs"),
             include_str!("times.rs"),
+            include_str!("steps.rs"),
+            include_str!("usage_page.rs"),
             include_str!("words.rs"),
         ] {
             let pages = source.split("#[cfg(test)]").next().unwrap_or_default();

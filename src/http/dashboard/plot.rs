@@ -5,8 +5,10 @@
 
 use super::time_range::TimeRange;
 use super::words::{DAY, HOUR, MINUTE, SECOND, count, duration, number};
+use crate::request::days::day_text;
 use maud::{Markup, html};
-use zkpnet_ledger::UnixMillis;
+use std::ops::RangeInclusive;
+use zkpnet_ledger::{Day, UnixMillis};
 
 /// The height and the width of a chart, in the unit of all positions.
 const WHOLE: u64 = 10_000;
@@ -48,9 +50,7 @@ impl TimeAxis {
         let scale = Scale::from_counts(counts().map(|(a, b)| a + b).max().unwrap_or(0));
         let bar = |(place, (proved, failed)): (u64, (u64, u64))| {
             let text = format!("{}, {} failed", count(proved, "proof"), number(failed));
-            // A single failure must show among thousands of proofs.
-            let upper = if failed > 0 { scale.height(failed) } else { 0 };
-            let lower = if proved > 0 { scale.height(proved).min(WHOLE - upper) } else { 0 };
+            let [lower, upper] = scale.stack(proved, failed);
             (proved + failed > 0).then(|| self.bar(place, &text, lower, "bad", upper))
         };
         let bars = (0..).zip(counts()).filter_map(bar).collect();
@@ -108,16 +108,12 @@ impl TimeAxis {
     fn bar(&self, place: u64, text: &str, lower: u64, upper_class: &str, upper: u64) -> Markup {
         let begin = self.start_ms() + place * self.range.column_ms;
         let (left, width) = (self.position(begin), WHOLE / self.column_count() * 3 / 4);
-        let part = |class: &str, from: u64, height: u64| {
-            let top = WHOLE.saturating_sub(from + height);
-            html! { @if height > 0 { (rectangle(class, [left, top, width, height])) } }
-        };
         let when = match self.range.column_ms {
             ..MINUTE => format!("{}:{:02}", time_of_day(begin), begin % MINUTE / SECOND),
             _ if self.range.length_ms < DAY => time_of_day(begin),
             _ => format!("{} {}", weekday(begin), time_of_day(begin)),
         };
-        let parts = html! { (part("low", 0, lower)) (part(upper_class, lower, upper)) };
+        let parts = bar_parts([left, width], [lower, upper], upper_class);
         html! { g { title { (when) " UTC: " (text) } (parts) } }
     }
 
@@ -152,6 +148,57 @@ impl TimeAxis {
     }
 }
 
+/// An axis with a column for each day of a month.
+pub(super) struct DayAxis(pub(super) RangeInclusive<Day>);
+
+impl DayAxis {
+    /// A sum of milliseconds for each day.
+    pub(super) fn sums(&self, days: Vec<(Day, u64)>) -> Markup {
+        let scale = Scale::from_durations(days.iter().map(|(_, ms)| *ms).max().unwrap_or(0));
+        let bar = |(day, ms)| self.bar(day, &duration(ms), scale.stack(ms, 0));
+        self.chart("CPU time per day", &scale, days.into_iter().map(bar).collect())
+    }
+
+    /// How many tasks were completed on each day, and how many failed.
+    pub(super) fn counts(&self, days: Vec<(Day, [u64; 2])>) -> Markup {
+        let highest = days.iter().map(|(_, [completed, failed])| completed + failed).max();
+        let scale = Scale::from_counts(highest.unwrap_or(0));
+        let bar = |(day, [completed, failed]): (Day, [u64; 2])| {
+            let text = format!("{} completed, {} failed", number(completed), number(failed));
+            self.bar(day, &text, scale.stack(completed, failed))
+        };
+        self.chart("Tasks per day", &scale, days.into_iter().map(bar).collect())
+    }
+
+    const fn column_count(&self) -> u64 {
+        self.0.end().0 - self.0.start().0 + 1
+    }
+
+    const fn bar_width(&self) -> u64 {
+        WHOLE / self.column_count() * 3 / 4
+    }
+
+    fn bar(&self, day: Day, text: &str, heights: [u64; 2]) -> Markup {
+        let left = share(day.0.saturating_sub(self.0.start().0), self.column_count());
+        let parts = bar_parts([left, self.bar_width()], heights, "bad");
+        html! { g { title { (day_text(day)) ": " (text) } (parts) } }
+    }
+
+    fn chart(&self, label: &str, scale: &Scale, bars: Vec<Markup>) -> Markup {
+        html! {
+            .chart { svg role="img" aria-label=(label) {
+                @for step in 0..=scale.steps { (scale.grid_line(step)) }
+                @for place in (0..self.column_count()).step_by(7) {
+                    @let middle = percent(share(place, self.column_count()) + self.bar_width() / 2);
+                    line.tick x1=(middle) x2=(middle) y1="100%" y2="104%" {}
+                    text.time.middle x=(middle) y="100%" dy="19" { (place + 1) }
+                }
+                @for bar in bars { (bar) }
+            } }
+        }
+    }
+}
+
 /// A value axis from 0 to a round number.
 struct Scale {
     step: u64,
@@ -182,6 +229,12 @@ impl Scale {
 
     fn height(&self, value: u64) -> u64 {
         share(value, self.step.saturating_mul(self.steps)).max(HEIGHT_MIN)
+    }
+
+    /// The heights of two stacked values. A single failure must show among thousands of proofs.
+    fn stack(&self, lower: u64, upper: u64) -> [u64; 2] {
+        let upper = if upper > 0 { self.height(upper) } else { 0 };
+        [if lower > 0 { self.height(lower).min(WHOLE - upper) } else { 0 }, upper]
     }
 
     fn grid_line(&self, step: u64) -> Markup {
@@ -226,6 +279,14 @@ fn share(part: u64, whole: u64) -> u64 {
 
 fn percent(position: u64) -> String {
     format!("{}.{:02}%", position / 100, position % 100)
+}
+
+fn bar_parts([left, width]: [u64; 2], [lower, upper]: [u64; 2], upper_class: &str) -> Markup {
+    let part = |class: &str, from: u64, height: u64| {
+        let top = WHOLE.saturating_sub(from + height);
+        html! { @if height > 0 { (rectangle(class, [left, top, width, height])) } }
+    };
+    html! { (part("low", 0, lower)) (part(upper_class, lower, upper)) }
 }
 
 fn rectangle(class: &str, place: [u64; 4]) -> Markup {

@@ -3,11 +3,11 @@
 use super::task_list::name;
 use super::timeline::{Part, Timeline};
 use super::words::{ago, attempt_end, count, decimal, duration, exact_duration, sentence};
-use super::{Section, Viewer, copy_button, download, page, value};
+use super::{Section, Viewer, copy_button, download, page, steps, value};
 use crate::access::Caller;
 use crate::api::formats::{DevKey, contract, is_dev};
 use crate::api::proofs::{FinishedProof, key_of_task};
-use crate::api::tasks::document::{failure, input_names, named_inputs, waiting_for_text};
+use crate::api::tasks::document::{cpu_ms, failure, input_names, named_inputs, waiting_for_text};
 use crate::api::tasks::task_id;
 use crate::problem::{Problem, ProblemCode};
 use crate::request::rfc3339;
@@ -45,6 +45,7 @@ pub(crate) async fn one(
         (head(&view, &outlook, now, &viewer))
         p.said #said role="status" data-keep {}
         (course(&view.task, now))
+        (steps::section(&view.task))
         @if !signals.is_empty() { (public_signals(&signals)) }
         (proof(&view, &signals, has_contract))
         (details(&view))
@@ -200,6 +201,10 @@ fn details(view: &TaskView) -> Markup {
                     dt { "Pinned to key" } dd { (value(&key.to_string())) }
                 }
                 @if let Some(at) = task.deadline { dt { "Deadline" } dd { (clock(at)) } }
+                @if let Some(caller) = &task.submitted_by { dt { "Submitted by" } dd { (caller) } }
+                @if let Some(us) = task.cpu_us {
+                    dt { "CPU time" } dd { (exact_duration(cpu_ms(us))) }
+                }
                 dt { "Failed attempts" }
                 dd { (task.attempts_used) " of at most " (task.max_attempts) }
             }

@@ -1,6 +1,7 @@
 //! What handlers read from a request: the JSON body, the query, times, its id and its client.
 
 mod body;
+pub(crate) mod days;
 pub(crate) mod forwarded;
 mod id;
 mod json;

@@ -7,7 +7,7 @@
 use crate::access::{Permission, rule};
 use crate::api::{
     backup, batch, circuits, cluster, events, files, health, iden3, input, key_check, keys, merkle,
-    preparation, proofs, prove, replace_key, sindri, tasks, tenants, uploads, user_circuits,
+    preparation, proofs, prove, replace_key, sindri, tasks, tenants, uploads, usage, user_circuits,
     verify, versions, webhooks, workers,
 };
 use crate::auth::browser::wants_page;
@@ -71,6 +71,7 @@ use utoipa::{Modify, OpenApi};
         iden3::generate,
         iden3::verify,
         tenants::usage,
+        usage::totals,
         keys::list,
         keys::create,
         keys::revoke,

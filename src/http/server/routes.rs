@@ -7,7 +7,7 @@ use super::openapi::{first_page, openapi};
 use crate::access::INPUT_PATH;
 use crate::api::{
     backup, batch, circuits, cluster, events, files, health, iden3, input, key_check, keys, merkle,
-    preparation, proofs, prove, replace_key, sindri, tasks, tenants, uploads, user_circuits,
+    preparation, proofs, prove, replace_key, sindri, tasks, tenants, uploads, usage, user_circuits,
     verify, versions, webhooks, workers,
 };
 use crate::dashboard;
@@ -29,6 +29,7 @@ pub(super) fn configure(config: &mut web::ServiceConfig) {
         .service(post("/api/v1/merkle/root", merkle::root))
         .service(post("/api/v1/proofs/verify", verify::verify))
         .service(get("/api/v1/usage", tenants::usage))
+        .service(get("/api/v1/usage/totals", usage::totals))
         .service(
             get("/api/v1/keys", keys::list)
                 .route(web::post().to(keys::create))
@@ -106,6 +107,7 @@ fn configure_dashboard(config: &mut web::ServiceConfig) {
         .service(get("/tasks/{id}", dashboard::task))
         .service(get("/tasks/{id}/{file}", dashboard::task_file))
         .service(get("/circuits", dashboard::circuits))
+        .service(get("/usage", dashboard::usage))
         .service(get("/circuits/{id}", dashboard::circuit))
         .service(get("/circuits/{id}/{file}", dashboard::circuit_file))
         .service(

@@ -56,6 +56,7 @@ numbered! {
     [41] Received(tasks),
     [42] DeleteTask { tenant, task, input },
     [55] RollBack(rollback),
+    [43] Report(report),
     [250, 1] SetCircuitField(circuit, field),
     [250, 3] LoseInputs { tasks, at },
     [250, 4] AddCircuitKey(key, circuit),
@@ -95,6 +96,9 @@ impl LogCommand {
             Command::Submit(groups) => groups.iter_mut().flatten().for_each(|new| {
                 new.idempotency_key = new.idempotency_key.as_ref().map(IdempotencyKey::hashed);
             }),
+            Command::Report(report) if !rules.records_usage() => {
+                return Self::new(report.without_effort(), rules);
+            }
             Command::FailAttempt { cause, .. } if !rules.has_one_task_record() => {
                 *cause = cause_to_old(cause.clone());
             }

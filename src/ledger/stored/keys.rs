@@ -52,6 +52,12 @@ pub(super) fn of_record(key: &RecordKey) -> Vec<u8> {
         RecordKey::Revision(id, number) => (REVISION, numbered(id, *number)),
         RecordKey::VersionName(id, after) => (30, numbered(id, *after)),
         RecordKey::WithdrawnKey(place) => (31, place.0.into()),
+        RecordKey::Usage(key) => {
+            let numbers = [key.day.0, key.tenant.0].map(u64::to_be_bytes).concat();
+            let circuit = key.circuit.as_ref().map_or("", |circuit| circuit.as_str());
+            (23, [numbers.as_slice(), circuit.as_bytes()].concat())
+        }
+        RecordKey::Unmeasured(task) => return of_task(24, *task),
     };
     [&[kind], id.as_slice()].concat()
 }

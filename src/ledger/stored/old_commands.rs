@@ -134,8 +134,8 @@ pub(super) fn inverted(fingerprint: Digest) -> Digest {
 }
 
 impl OldCommand {
-    /// The old layout has no place for the tags of inputs and for secret outputs. The leader
-    /// refuses a task that names a verifying key.
+    /// The old layout has no place for the tags of inputs, secret outputs and the caller. The
+    /// leader refuses a task that names a verifying key.
     pub(super) fn from_groups(groups: Vec<Vec<NewTask>>) -> Self {
         let (mut fields, mut inputs) = (Vec::new(), Vec::new());
         let mut to_old = |new: NewTask| {

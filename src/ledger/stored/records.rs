@@ -36,6 +36,8 @@ numbered! {
     [19] DeletedTenant(tenant),
     [20] SignOuts(ended),
     [21] Task(task),
+    [22] Usage(row),
+    [23] Unmeasured(attempt),
     [30] Revision(revision),
     [31] VersionName(circuit, after, name),
     [32] WithdrawnKey(place),

@@ -33,6 +33,7 @@ mod tenants;
 mod time;
 mod turns;
 mod unread;
+mod usage;
 mod versions;
 mod webhooks;
 mod work;

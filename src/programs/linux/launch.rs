@@ -70,8 +70,9 @@ fn follow(
     while Instant::now() < deadline {
         if is_stopped() {
             drop(lifeline);
-            let _ = report.recv_timeout(END_LIMIT);
-            return Ok(Some(Ending::Stopped.into()));
+            let last: Option<Report> = report.recv_timeout(END_LIMIT).ok().flatten();
+            let cpu_time = last.map_or(Duration::ZERO, |last| last.cpu_time);
+            return Ok(Some(Report { cpu_time, ..Ending::Stopped.into() }));
         }
         match report.recv_timeout(STOP_CHECK) {
             Err(RecvTimeoutError::Timeout) => {}

@@ -13,7 +13,7 @@ use zkpnet_export::snarkjs;
 
 use zkpnet_groth16::circom::{Proof, TestKeys, Verifier};
 use zkpnet_groth16::{MemoryBound, Stop};
-use zkpnet_programs::{Argument, Diagnostic, Ending, Limit, Program, ReadMark, Run, cpu_time};
+use zkpnet_programs::{Argument, Diagnostic, Ending, Limit, Program, ReadMark, Run};
 use zkpnet_prover::blinding::Blinding;
 use zkpnet_prover::description::WitnessError;
 use zkpnet_prover::files::{LoadError, open_key};
@@ -135,9 +135,7 @@ impl Programs<'_> {
     ) -> Result<Witness, E> {
         let checked = calculator.inputs_for_program(inputs).map_err(CircomError::from)?;
         let Some((program, (inputs, expected))) = self.witness.zip(checked) else {
-            // The sandbox has a thread of its own.
-            let witness = cpu_time::with_helper_thread(|| calculator.witness(inputs));
-            return Ok(witness.map_err(CircomError::from)?);
+            return Ok(calculator.witness(inputs).map_err(CircomError::from)?);
         };
         let mut mark = None;
         let witness =

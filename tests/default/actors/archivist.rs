@@ -93,7 +93,14 @@ pub(crate) async fn cancel(rig: &Rig, task: TaskId) -> Result<(), TaskError> {
 /// A task as the archive stores it, without the fields that only the ledger needs.
 fn archived(task: &Task) -> Task {
     let (changed_in, is_unread, input_tag) = (None, false, None);
-    Task { idempotency_keys: Vec::new(), changed_in, is_unread, input_tag, ..task.clone() }
+    Task {
+        idempotency_keys: Vec::new(),
+        measured: Vec::new(),
+        changed_in,
+        is_unread,
+        input_tag,
+        ..task.clone()
+    }
 }
 
 #[actix_rt::test]

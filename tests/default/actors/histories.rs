@@ -140,7 +140,14 @@ fn proof_of(task: TaskId) -> Vec<u8> {
 /// A task as the archive stores it, without the fields that only the ledger needs.
 fn archived(task: &Task) -> Task {
     let (changed_in, is_unread, input_tag) = (None, false, None);
-    Task { idempotency_keys: Vec::new(), changed_in, is_unread, input_tag, ..task.clone() }
+    Task {
+        idempotency_keys: Vec::new(),
+        measured: Vec::new(),
+        changed_in,
+        is_unread,
+        input_tag,
+        ..task.clone()
+    }
 }
 
 /// The time of the last event of the task.

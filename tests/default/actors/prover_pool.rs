@@ -99,8 +99,11 @@ async fn a_key_that_is_not_there_leaves_the_task_untried() {
     let prover = Arc::new(Groth16Prover::new(Store::in_keys_dir(folder.path()).unwrap()));
     let pool =
         ProverPool::launch(&supervisor, CpuPool::start("prover", 1, 1).unwrap(), prover).await;
-    let NoProof::NotTried(reason) =
-        pool.prove(prove_request(), &Default::default(), || {}).await.unwrap_err()
+    let NoProof::NotTried(reason) = pool
+        .prove(prove_request(), std::time::Instant::now(), &Default::default(), || {})
+        .await
+        .result
+        .unwrap_err()
     else {
         panic!("it was tried without a key");
     };
@@ -123,9 +126,11 @@ async fn a_full_prover_queue_says_so_and_loses_nothing_that_it_took() {
     let asked: Vec<_> = (0..5)
         .map(|_| {
             let pool = pool.clone();
-            actix_rt::spawn(
-                async move { pool.prove(prove_request(), &Default::default(), || {}).await },
-            )
+            actix_rt::spawn(async move {
+                pool.prove(prove_request(), std::time::Instant::now(), &Default::default(), || {})
+                    .await
+                    .result
+            })
         })
         .collect();
     // One proof is being made and at most one waits. So three are answered while the gate is

@@ -169,7 +169,16 @@ impl Hand {
         let worker = self.name.clone();
         let session = self.session;
         self.registry
-            .report(Report { worker, session, task, attempt, news, cpu_ms: None, trace: None })
+            .report(Report {
+                worker,
+                session,
+                task,
+                attempt,
+                news,
+                cpu_ms: None,
+                effort: None,
+                trace: None,
+            })
             .await
     }
 }

@@ -548,6 +548,65 @@ fn is_as_unknown(
 }
 
 #[test]
+fn a_tenant_gets_only_its_own_usage_and_an_operator_also_that_of_a_deleted_one() {
+    let operator = Client::operator();
+    let [victim, stranger] = ["usage-a", "usage-b"].map(|name| operator.tenant(name, &json!({})));
+    let task = victim.completed(&victim.prove());
+    let totals = |client: &Client, query: &str| {
+        client.get(&format!("/api/v1/usage/totals?from=2020-01-01{query}"))
+    };
+    let own = totals(&victim, "").json();
+    let mut row = json!({
+        "tenant": "usage-a", "circuit": task["circuit"], "completed": 1, "failed": 0,
+        "cancelled": 0, "attempts": 1, "failed_attempts": 0, "cpu_ms": task["cpu_ms"],
+    });
+    assert_eq!(own["rows"], json!([row]));
+    for client in [&stranger, &operator.key("default", "prove")] {
+        assert!(!totals(client, "").text.contains("usage-a"));
+        assert!(!client.get("/usage").text.contains("usage-a"));
+        for path in ["/api/v1/usage/totals", "/usage"] {
+            let status = |name| client.get(&format!("{path}?tenant={name}")).status;
+            assert_eq!(["usage-a", "nobody"].map(status), [404, 404]);
+        }
+    }
+    assert_eq!(totals(&stranger, "&group_by=day").json()["total"]["cpu_ms"], 0);
+
+    let deleted = operator.delete("/api/v1/tenants/usage-a").json();
+    let successor = operator.tenant("usage-a", &json!({}));
+    assert_eq!(totals(&successor, "&tenant=usage-a").json()["rows"], json!([]));
+    row["tenant_number"] = deleted["number"].clone();
+    assert_eq!(totals(operator, "&tenant=usage-a").json()["rows"], json!([row]));
+    let bill = operator.run(&["usage", "--from", "2020-01-01", "--by", "tenant", "-o", "csv"]);
+    let line = format!("\nusage-a,{},1,0,0,1,0,", deleted["number"]);
+    assert!(String::from_utf8_lossy(&bill.stdout).contains(&line), "{bill:?}");
+    for wrong in ["&to=2019-12-31", "&month=2020-01", "&group_by=worker", "&to=today"] {
+        assert_eq!(totals(operator, wrong).status, 400, "{wrong}");
+    }
+}
+
+#[test]
+fn a_task_records_who_submitted_it_and_where_its_time_went() {
+    let operator = Client::operator();
+    let first = operator.tenant("senders", &json!({}));
+    let second = operator.key("senders", "prove");
+    let key_of = |client: &Client| client.own_key().replace(&format!("{KEYS}/"), "key:");
+    let body = tree(&new_leaf());
+    let id = id_of(&first.submit("once", &body));
+    assert_eq!(id_of(&second.submit("once", &body)), id);
+    let task = second.completed(&id);
+    assert_eq!(task["submitted_by"], key_of(&first));
+    assert!(task["cpu_ms"].is_u64() && task["steps_ms"]["proof"].is_u64(), "{task}");
+    assert_eq!(task["steps_ms"]["queued"], task["timings_ms"]["queued"]);
+    let page = second.get(&format!("/tasks/{id}")).text;
+    assert!(page.contains("Loading the circuit") && page.contains(&key_of(&first)), "{page}");
+
+    let batch = second.post(&format!("{TASKS}/batch"), &json!({"tasks": [tree(&new_leaf())]}));
+    assert_eq!(batch.status, 202, "{}", batch.text);
+    assert_eq!(second.get(TASKS).json()["tasks"][0]["submitted_by"], key_of(&second));
+    assert_eq!(operator.completed(&operator.prove())["submitted_by"], "cluster-token");
+}
+
+#[test]
 fn a_key_is_replaced_without_interruption_and_revoked_at_once() {
     let operator = Client::operator();
     let admin = operator.tenant("rotation", &json!({}));

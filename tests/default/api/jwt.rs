@@ -85,6 +85,10 @@ fn a_token_of_the_identity_provider_gives_a_tenant_and_a_role() {
 
     let usage = get(client, "/api/v1/usage", &provider.token(&json!({}))).json();
     assert_eq!((&usage["tenant"], &usage["role"]), (&json!("shop"), &json!("prove")));
+    let tree = json!({"leaves": ["0x1"], "leaf_index": 0});
+    client.post("/api/v1/tasks/merkle", &headers, &tree).unwrap();
+    let tasks = get(client, "/api/v1/tasks", &provider.token(&operator)).json();
+    assert_eq!(tasks["tasks"][0]["submitted_by"], "jwt:client-7");
     // The role is too small for the first, and no role of another tenant permits the second.
     for (path, role) in [("/api/v1/keys", "prove"), ("/api/v1/tenants", "admin")] {
         let answer = get(client, path, &provider.token(&json!({"zkpnet_role": role})));

@@ -333,7 +333,13 @@ impl History {
         if self.rules > RulesVersion(7) && self.below(8) == 0 {
             return self.later(ledger);
         }
-        self.released(ledger)
+        match self.released(ledger) {
+            Current(command) if self.rules > RulesVersion(8) => {
+                let effort = Effort { cpu_us: self.below(1_000), ..Effort::default() };
+                Current(command.with_effort((self.below(4) > 0).then_some(effort)))
+            }
+            command => command,
+        }
     }
 
     fn released(&mut self, ledger: &Ledger) -> LogCommand {

@@ -103,6 +103,19 @@ fn history_of_circuit(ledger: &mut Ledger) -> String {
     text + &line_of(ledger, "roll back", Command::RollBack(Box::new(rollback)))
 }
 
+/// The measurement of the first attempt on record.
+fn late_report(ledger: &Ledger) -> AttemptReport {
+    let first = |record| match record {
+        Record::Task(task) => Some((task.id, task.attempts.first()?.clone())),
+        _ => None,
+    };
+    let (task, AttemptRecord { attempt, worker, .. }) = ledger.records().find_map(first).unwrap();
+    let steps =
+        StepTimes { waiting_ms: 1, fetching_ms: 2, loading_ms: 3, witness_ms: 4, proof_ms: 5 };
+    let effort = Effort { cpu_us: 95, steps };
+    AttemptReport { task, attempt, worker, end: Reported::Nothing, effort, at: ledger.now() }
+}
+
 /// The commands of the newest rules, and the records that they leave in a new layout.
 fn unreleased(mut ledger: Ledger) -> String {
     let task = |number| TaskId(uuid::Uuid::from_u128(number));
@@ -117,6 +130,7 @@ fn unreleased(mut ledger: Ledger) -> String {
         labels,
         keeps_inputs: false,
         pinned_key: ledger.circuit(&circuit).map(|key| key.verifying_key),
+        submitted_by: Some(CallerId::Key(KeyId(94))),
     };
     let first = NewTask {
         public_inputs: vec![Digest([9; 32])],
@@ -138,6 +152,7 @@ fn unreleased(mut ledger: Ledger) -> String {
         ("replay", Command::Replay { task: task(90), has_same_inputs: true }),
         ("received", Command::Received(vec![task(90)])),
         ("lose inputs", Command::LoseInputs { tasks: vec![task(91)], at: ledger.now() }),
+        ("report", Command::Report(Box::new(late_report(&ledger)))),
         ("known inputs", Command::SetCircuitField(circuit, CircuitField::NeedsKnownInputs)),
         (
             "delete task",

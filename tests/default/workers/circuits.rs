@@ -9,9 +9,10 @@ use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
+use std::time::{Duration, Instant};
+use zkpnet_actors::runtime::{CpuPool, Supervisor};
 use zkpnet_actors::worker::prover_pool::ProofMaker;
-use zkpnet_actors::worker::prover_pool::{FetchError, Groth16Prover, KeySource, Prove};
+use zkpnet_actors::worker::prover_pool::{FetchError, Groth16Prover, KeySource, Prove, ProverPool};
 use zkpnet_builtin::catalog;
 use zkpnet_ledger::{BlobId, CircuitId, Digest, FailureKind, TaskId, TenantId};
 use zkpnet_proof::{CircuitInput, Stop, UserInput};
@@ -192,6 +193,26 @@ fn a_full_cache_evicts_before_it_fetches_and_keeps_the_files_of_loaded_circuits(
     let (prover, source) = Source::prover(folder.path(), 0, usize::MAX);
     prover.make(&request("bls12381"), &|| {}).unwrap();
     assert_eq!(*source.seen.lock().unwrap(), [BTreeSet::new(), BTreeSet::from([second[0]])]);
+}
+
+#[actix_rt::test]
+async fn a_task_shows_the_load_that_it_waited_for_and_a_later_one_shows_none() {
+    let folder = tempfile::tempdir().unwrap();
+    let (prover, _) = Source::prover(folder.path(), u64::MAX, usize::MAX);
+    let (supervisor, _given_up) = Supervisor::launch();
+    let threads = CpuPool::start("prover", 1, 1).unwrap();
+    let pool = ProverPool::launch(&supervisor, threads, Arc::new(prover)).await;
+    let load_of = async |received| {
+        let attempted = pool.prove(request("bn128"), received, &Default::default(), || {}).await;
+        let steps = attempted.effort.unwrap().steps;
+        attempted.result.map(|_| [steps.fetching_ms, steps.loading_ms]).unwrap()
+    };
+    let received = Instant::now();
+    let first = load_of(received).await;
+    assert_ne!(first, [0, 0]);
+    assert_eq!(load_of(received).await, first);
+    assert_eq!(load_of(Instant::now()).await, [0, 0]);
+    supervisor.retire().await;
 }
 
 #[test]

@@ -8,10 +8,14 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::time::Duration;
+use zkpnet_actors::coordinator::tasks::Cancel;
 use zkpnet_actors::coordinator::worker_registry::{News, Report};
 use zkpnet_actors::worker::session::{CallError, Coordinator};
 use zkpnet_base::telemetry::{Page, Source};
-use zkpnet_ledger::{Attempt, TaskId, TaskStatus, WorkerId};
+use zkpnet_ledger::{
+    Attempt, Day, FailureCause, FailureKind, Ledger, TaskId, TaskStatus, TenantId, UsageTotals,
+    WorkerId,
+};
 use zkpnet_raft::{InProcessNetwork, NodeId};
 use zkpnet_rpc::RunningRpc;
 
@@ -92,6 +96,7 @@ async fn a_worker_that_was_told_of_a_follower_finds_the_leader() {
         attempt: Attempt(1),
         news: News::Started,
         cpu_ms: None,
+        effort: None,
         trace: None,
     };
     match Coordinator::report(&coordinator, report).await {
@@ -137,6 +142,54 @@ async fn a_proof_that_is_finished_during_a_failover_is_taken_by_the_next_leader(
     .await;
     let another = three.rigs[new].submit(2).await;
     assert_eq!(three.rigs[new].ended(another).await.task.status(), TaskStatus::Completed);
+    three.end().await;
+}
+
+#[actix_rt::test]
+#[ignore = "is slow"]
+async fn failed_and_cancelled_attempts_are_charged_once_across_a_failover() {
+    const HOUR: Duration = Duration::from_secs(3_600);
+    let folder = tempfile::tempdir().unwrap();
+    let mut three = Three::start(folder.path(), LONG_LEASE).await;
+    let old = three.leader(|_| true).await;
+    let gate = Gate::closed();
+    let pass = gate.pass();
+    let prover = Scripted::prover(move |call, request, real| {
+        zkpnet_programs::cpu_time::add(HOUR);
+        if call == 2 {
+            pass();
+        }
+        match call {
+            1 => real.make(request, &|| {}),
+            _ => Err(FailureCause::new(FailureKind::ProverError, "as planned")),
+        }
+    });
+    let coordinator = reach(&three.address(old), Guards::default());
+    let remote = Remote::start("worker-1", coordinator, prover).await;
+    let rig = &three.rigs[old];
+    let hours = |cpu_us: u64| u128::from(cpu_us) / HOUR.as_micros();
+    let completed = rig.ended(rig.submit(1).await).await.task;
+    assert_eq!(completed.cpu_us.map(hours), Some(2));
+    let task = rig.submit(2).await;
+    let has_begun = async || rig.view(task).await.task.status() == TaskStatus::InProgress;
+    poll_until("the proof begins", async || has_begun().await.then_some(())).await;
+    rig.tasks.cancel(Cancel { tenant: TenantId::DEFAULT, task }).await.unwrap();
+    three.crash(old).await;
+    gate.open();
+
+    let new = three.leader(|place| place != old).await;
+    poll_until("the worker has reported", async || {
+        (remote.session.status().leases == 0).then_some(())
+    })
+    .await;
+    let sum = three.rigs[new].raft.with_ledger(|ledger: &Ledger| {
+        let mut sum = UsageTotals::default();
+        ledger.usage_rows(Day(0)..=Day(u64::MAX), None).for_each(|row| sum += row.totals);
+        sum
+    });
+    assert_eq!([sum.completed, sum.cancelled, sum.attempts, sum.failed_attempts], [1, 1, 3, 1]);
+    assert_eq!(hours(sum.cpu_us), 3);
+    remote.end().await;
     three.end().await;
 }
 

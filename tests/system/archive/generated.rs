@@ -4,9 +4,10 @@
 use proptest::prelude::*;
 use uuid::Uuid;
 use zkpnet_ledger::{
-    Attempt, AttemptEnd, AttemptRecord, Checked, Circuit, CircuitId, Digest, FailureCause,
-    FailureKind, FailureReason, IdempotencyKey, Incarnation, Priority, Task, TaskId, TaskState,
-    TenantId, Timings, UnixMillis, Worker, WorkerId, WorkerState,
+    Attempt, AttemptEnd, AttemptRecord, CallerId, Checked, Circuit, CircuitId, Digest,
+    FailureCause, FailureKind, FailureReason, IdempotencyKey, Incarnation, KeyId, Priority,
+    StepTimes, Task, TaskId, TaskState, TenantId, Timings, UnixMillis, Worker, WorkerId,
+    WorkerState,
 };
 
 /// Any number, often one near a limit.
@@ -128,8 +129,8 @@ pub(crate) fn task() -> impl Strategy<Value = (Task, Option<Vec<u8>>)> {
         any::<bool>(),
     );
     let numbers = (millis(), proptest::option::of(millis()), small(), small(), small(), small());
-    (names, contents, numbers, state(), attempts()).prop_map(
-        |(names, contents, numbers, state, attempts)| {
+    (names, contents, numbers, state(), attempts(), times()).prop_map(
+        |(names, contents, numbers, state, attempts, (submitted_by, cpu_us, steps))| {
             let (id, tenant, sequence, circuit, checked) = names;
             let (public_inputs, summary, priority, proof, has_key) = contents;
             let (created_at, deadline, max_attempts, input_bytes, latest_attempt, attempts_used) =
@@ -149,11 +150,32 @@ pub(crate) fn task() -> impl Strategy<Value = (Task, Option<Vec<u8>>)> {
                 latest_attempt: Attempt(latest_attempt),
                 attempts_used,
                 attempts,
+                submitted_by,
+                cpu_us,
+                steps,
                 ..Task::new(TaskId(Uuid::from_u128(id)), TenantId(tenant), circuit, created_at)
             };
             (task, proof)
         },
     )
+}
+
+fn times() -> impl Strategy<Value = (Option<CallerId>, Option<u64>, Option<StepTimes>)> {
+    let caller = prop_oneof![
+        Just(CallerId::ClusterToken),
+        any::<u64>().prop_map(|id| CallerId::Key(KeyId(id))),
+        text().prop_map(|subject| CallerId::of_subject(&subject)),
+    ];
+    let steps = any::<[u32; 5]>().prop_map(
+        |[waiting_ms, fetching_ms, loading_ms, witness_ms, proof_ms]| StepTimes {
+            waiting_ms,
+            fetching_ms,
+            loading_ms,
+            witness_ms,
+            proof_ms,
+        },
+    );
+    (proptest::option::of(caller), proptest::option::of(number()), proptest::option::of(steps))
 }
 
 pub(crate) fn worker() -> impl Strategy<Value = Worker> {

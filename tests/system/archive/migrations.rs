@@ -29,7 +29,7 @@ async fn coordinators_that_start_together_make_the_schema_once() {
         }
         assert_eq!(
             database.sql("SELECT string_agg(version::text, ',') FROM refinery_schema_history"),
-            "1,2"
+            "1,2,3"
         );
     }
 }
@@ -39,13 +39,35 @@ async fn coordinators_that_start_together_make_the_schema_once() {
 async fn the_history_is_what_earlier_releases_wrote_and_read() {
     let (database, _) = Database::migrated().await;
     assert_eq!(
-        database.sql("SELECT version, name, checksum FROM refinery_schema_history ORDER BY 1"),
+        database.sql("SELECT version, name, checksum FROM refinery_schema_history WHERE version < 3 ORDER BY 1"),
         "1|archive|16307138926519861177\n2|labels|16189372266015756778"
     );
     // They ended with a panic if the time could not be parsed as RFC 3339.
     let time = database.sql("SELECT applied_on FROM refinery_schema_history WHERE version = 1");
     let format = &time::format_description::well_known::Rfc3339;
     assert!(time::OffsetDateTime::parse(&time, format).is_ok(), "{time}");
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn the_schema_of_the_last_release_serves_until_the_rules_are_raised() {
+    let database = Database::new();
+    let store = database.store();
+    let version = || database.sql("SELECT max(version) FROM refinery_schema_history");
+    store.migrate_for_last_release().await.unwrap();
+    assert_eq!(version(), "2");
+    let claim = store.claim("cluster", Term(1), "coordinator-1").await.unwrap();
+    let old = completed(1);
+    let claim = store.write_batch(&claim, 0, &items(0, std::slice::from_ref(&old))).await.unwrap();
+    assert_eq!(store.task(old.tenant, old.id).await.unwrap().unwrap().task, old);
+
+    store.migrate().await.unwrap();
+    store.migrate_for_last_release().await.expect("a follower may learn of the raise later");
+    let new = zkpnet_ledger::Task { cpu_us: Some(7), ..completed(2) };
+    store.write_batch(&claim, 1, &items(1, std::slice::from_ref(&new))).await.unwrap();
+    for task in [old, new] {
+        assert_eq!(store.task(task.tenant, task.id).await.unwrap().unwrap().task, task);
+    }
 }
 
 #[tokio::test]

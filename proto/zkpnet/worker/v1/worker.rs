@@ -216,7 +216,10 @@ pub struct ReportRequest {
     /// With a proof: the CPU time of its threads and programs, without the load of the circuit.
     #[prost(uint64, optional, tag = "9")]
     pub cpu_ms: ::core::option::Option<u64>,
-    #[prost(oneof = "report_request::News", tags = "3, 4, 5, 6")]
+    /// With the end of an attempt: what it has cost. The attempt's tenant is charged once.
+    #[prost(message, optional, tag = "10")]
+    pub effort: ::core::option::Option<Effort>,
+    #[prost(oneof = "report_request::News", tags = "3, 4, 5, 6, 11")]
     pub news: ::core::option::Option<report_request::News>,
 }
 /// Nested message and enum types in `ReportRequest`.
@@ -231,8 +234,30 @@ pub mod report_request {
         Failed(super::Failed),
         #[prost(message, tag = "6")]
         GivenBack(super::GivenBack),
+        #[prost(message, tag = "11")]
+        Stopped(super::Stopped),
     }
 }
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Effort {
+    /// The CPU time of all its threads and programs, with the load of the circuit.
+    #[prost(uint64, tag = "1")]
+    pub cpu_us: u64,
+    /// The steps from the order to the end. They do not overlap.
+    #[prost(uint32, tag = "2")]
+    pub waiting_ms: u32,
+    #[prost(uint32, tag = "3")]
+    pub fetching_ms: u32,
+    #[prost(uint32, tag = "4")]
+    pub loading_ms: u32,
+    #[prost(uint32, tag = "5")]
+    pub witness_ms: u32,
+    #[prost(uint32, tag = "6")]
+    pub proof_ms: u32,
+}
+/// The work has stopped after a revocation. Coordinators of earlier versions answer INVALID_ARGUMENT.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Stopped {}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Started {}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

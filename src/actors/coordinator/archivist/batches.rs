@@ -109,7 +109,11 @@ impl Parts {
             rounded.look_in = Some(LOOK_EVERY);
             return self.do_without(&standing).await;
         };
-        let claimed = match round.claimed.filter(|_| standing.policy == Some(archive.policy)) {
+        // When the rules are raised, tasks need the newest schema. A new claim brings it.
+        let has_schema =
+            self.is_migrated.load(Ordering::Relaxed) || !self.raft.with_ledger(Ledger::is_upgraded);
+        let is_valid = has_schema && standing.policy == Some(archive.policy);
+        let claimed = match round.claimed.filter(|_| is_valid) {
             Some(claimed) => claimed,
             None => {
                 rounded.look_in = Some(LOOK_EVERY);
@@ -167,7 +171,9 @@ impl Parts {
     }
 
     async fn migrate(&self, archive: &ArchiveParts) -> Result<(), RoundError> {
-        if !self.is_migrated.load(Ordering::Relaxed) {
+        if !self.raft.with_ledger(Ledger::is_upgraded) {
+            archive.store.migrate_for_last_release().await?;
+        } else if !self.is_migrated.load(Ordering::Relaxed) {
             archive.store.migrate().await?;
             self.is_migrated.store(true, Ordering::Relaxed);
         }

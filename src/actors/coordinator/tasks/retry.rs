@@ -14,7 +14,8 @@ use crate::coordinator::raft_node::Consistency;
 use crate::runtime::Party;
 use zkpnet_base::telemetry::trace::TraceContext;
 use zkpnet_ledger::{
-    BodyKey, CheckInputs, Checked, IdempotencyKey, Ledger, Task, TaskId, TaskStatus, TenantId,
+    BodyKey, CallerId, CheckInputs, Checked, IdempotencyKey, Ledger, Task, TaskId, TaskStatus,
+    TenantId,
 };
 use zkpnet_proof::{Bytes32, CircuitInput, UserInput};
 use zkpnet_sealing::{InputDigest, InputFile};
@@ -24,6 +25,8 @@ pub struct Retry {
     pub tenant: TenantId,
     pub task: TaskId,
     pub idempotency_key: Option<IdempotencyKey>,
+    /// Who asks. The new task records this caller, and not that of the failed one.
+    pub submitted_by: CallerId,
 }
 
 impl TasksHandle {
@@ -33,7 +36,7 @@ impl TasksHandle {
         request: Retry,
         request_span: TraceContext,
     ) -> Result<Receipt, TaskError> {
-        let Retry { tenant, task: id, idempotency_key } = request;
+        let Retry { tenant, task: id, idempotency_key, submitted_by } = request;
         let get = GetTask { tenant, task: id, consistency: Consistency::Linearizable };
         let view = self.get(get).await?;
         let raft = &self.parts.raft;
@@ -64,6 +67,7 @@ impl TasksHandle {
             summary: task.summary,
             labels: task.labels,
             pinned_key: task.pinned_key,
+            submitted_by: Some(submitted_by),
             ..TaskOptions::default()
         };
         let digest = Some(InputDigest::of_task(id));

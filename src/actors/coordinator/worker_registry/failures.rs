@@ -8,8 +8,8 @@ use crate::coordinator::verifier::{CheckError, CheckProof};
 use crate::self_test::SelfTestProof;
 use crate::self_test::{CURVES, challenge, element};
 use zkpnet_ledger::{
-    Attempt, Command, Digest, Evidence, FailureCause, FailureKind, FleetMember, Ledger, Owner,
-    Rejection, Ruling, SelfTest, Task, TaskId, WorkerId,
+    Attempt, Command, Digest, Effort, Evidence, FailureCause, FailureKind, FleetMember, Ledger,
+    Owner, Rejection, Ruling, SelfTest, Task, TaskId, WorkerId,
 };
 use zkpnet_proof::Bytes32;
 
@@ -20,6 +20,7 @@ pub(super) struct Failure {
     pub(super) attempt: Attempt,
     pub(super) cause: FailureCause,
     pub(super) self_test: Option<Vec<SelfTestProof>>,
+    pub(super) effort: Option<Effort>,
 }
 
 /// Records a failure in the ledger. Returns how the attempt has ended if the worker is to blame.
@@ -29,7 +30,7 @@ pub(super) async fn record(
     failure: Failure,
     fleet: Vec<FleetMember>,
 ) -> Result<Option<Ended>, WorkerError> {
-    let Failure { worker, task, attempt, cause, self_test } = failure;
+    let Failure { worker, task, attempt, cause, self_test, effort } = failure;
     let self_test = match self_test {
         Some(proofs) => check_self_test(parts, proofs, challenge(task, attempt)).await?,
         None => SelfTest::Missing,
@@ -54,7 +55,7 @@ pub(super) async fn record(
         Ruling::FailTask => Command::FailTask { task, attempt, worker, cause, at },
         Ruling::ReturnLease => Command::ReturnLease { task, attempt, worker, at },
     };
-    propose(&parts.raft, command).await?;
+    propose(&parts.raft, command.with_effort(effort)).await?;
     Ok((evidence.owner() == Owner::Worker).then_some(Ended::Badly(reason)))
 }
 

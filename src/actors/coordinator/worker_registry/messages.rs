@@ -8,8 +8,8 @@ use std::sync::Arc;
 use std::time::Duration;
 use zkpnet_base::telemetry::trace::TraceContext;
 use zkpnet_ledger::{
-    Attempt, CircuitId, Digest, FailureCause, FleetMember, Incarnation, Placement, Rejection,
-    TaskId, WorkerId,
+    Attempt, CircuitId, Digest, Effort, FailureCause, FleetMember, Incarnation, Placement,
+    Rejection, TaskId, WorkerId,
 };
 use zkpnet_proof::circuit::Shortcuts;
 use zkpnet_proof::{CheckedProof, CircuitInput};
@@ -141,6 +141,8 @@ pub struct Report {
     pub news: News,
     /// The CPU time of its proof, if the worker has measured it.
     pub cpu_ms: Option<u64>,
+    /// What the attempt has cost, if it has ended. Workers of the last release do not say.
+    pub effort: Option<Effort>,
     /// The worker's span, if there is one.
     pub trace: Option<TraceContext>,
 }
@@ -164,6 +166,8 @@ pub enum News {
     Failed(FailureCause),
     /// The worker returns the lease. The task does not lose an attempt.
     GivenBack,
+    /// The worker has stopped its work, because the lease was revoked.
+    Stopped,
     /// The attempt has failed, and the worker blames the input or the circuit.
     Verdict {
         cause: FailureCause,

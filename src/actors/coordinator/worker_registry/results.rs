@@ -18,8 +18,8 @@ use zkpnet_base::common::nearest_millis;
 use zkpnet_base::telemetry::table;
 use zkpnet_base::telemetry::trace::{self, Span, SpanKind, TraceContext};
 use zkpnet_ledger::{
-    Attempt, Circuit, Command, Digest, FailureCause, FailureKind, FleetMember, Ledger,
-    ProvenResult, Rejection, TaskId, UnixMillis, WorkerId,
+    Attempt, AttemptReport, Circuit, Command, Digest, Effort, FailureCause, FailureKind,
+    FleetMember, Ledger, ProvenResult, Rejection, Reported, TaskId, UnixMillis, WorkerId,
 };
 use zkpnet_proof::{Bytes32, CheckedProof};
 
@@ -31,7 +31,9 @@ impl Handler<Ask<Report>> for WorkerRegistry {
         let sender = self.fleet.hear(&message.worker, message.session, Instant::now());
         let (own_address, worker) = (context.address(), message.worker.clone());
         let mut scope = Scope::Worker;
-        if matches!(sender, Sender::Registered(_)) && !matches!(message.news, News::Started) {
+        if matches!(sender, Sender::Registered(_))
+            && !matches!(message.news, News::Started | News::Stopped)
+        {
             scope = parts.raft.with_ledger(|ledger| failures::scope(ledger, message.task, &worker));
             let result = Some(&scope).filter(|_| !matches!(message.news, News::GivenBack));
             self.fleet.answered(&worker, (message.task, message.attempt), result);
@@ -40,7 +42,7 @@ impl Handler<Ask<Report>> for WorkerRegistry {
             News::Failed(_) | News::Verdict { .. } => {
                 self.fleet.expected_members(self.there(), Instant::now())
             }
-            News::Started | News::Proven { .. } | News::GivenBack => Vec::new(),
+            News::Started | News::Proven { .. } | News::GivenBack | News::Stopped => Vec::new(),
         };
         actix_rt::spawn(async move {
             let task = message.task;
@@ -67,9 +69,33 @@ async fn report(
     sender: Sender,
     fleet: Vec<FleetMember>,
 ) -> Result<Option<Ended>, WorkerError> {
-    let Report { worker, session, task, attempt, news, trace, .. } = report;
-    parts.meters.count(&news);
-    let checked = check_speaker(&parts.raft, sender, &worker, session).await;
+    parts.meters.count(&report.news);
+    let checked = check_speaker(&parts.raft, sender, &report.worker, report.session).await;
+    let Report { task, attempt, effort, .. } = report;
+    let worker = report.worker.clone();
+    let is_stopped = matches!(report.news, News::Stopped);
+    let effort = effort.filter(|_| checked.is_ok());
+    let recorded = record(parts, report, checked, fleet).await;
+    // The attempt was over before its report came, and has cost its CPU time all the same.
+    if let Some(effort) = effort
+        && (is_stopped || matches!(recorded, Err(WorkerError::Refused(_))))
+        && parts.raft.with_ledger(Ledger::is_upgraded)
+    {
+        let (end, at) = (Reported::Nothing, parts.raft.now());
+        let late = AttemptReport { task, attempt, worker, end, effort, at };
+        propose(&parts.raft, Command::Report(Box::new(late))).await?;
+    }
+    recorded
+}
+
+/// Proposes what follows from a report. `checked` says whether the registered process has sent it.
+async fn record(
+    parts: &Parts,
+    report: Report,
+    checked: Result<(), WorkerError>,
+    fleet: Vec<FleetMember>,
+) -> Result<Option<Ended>, WorkerError> {
+    let Report { worker, task, attempt, news, effort, trace, .. } = report;
     let at = parts.raft.now();
     let (command, ended) = match news {
         _ if matches!(checked, Err(WorkerError::NotLeader { .. })) => {
@@ -78,23 +104,25 @@ async fn report(
         News::Proven { proof, proving, checked: by_maker } => {
             let proven = Proven { worker, task, attempt, proof, proving, checked: by_maker };
             let parent = trace.unwrap_or_else(|| trace::of_task(task.0.as_u128()));
-            return complete(parts, proven, checked, &parent).await;
+            return complete(parts, proven, effort, checked, &parent).await;
         }
         _ if checked.is_err() => return checked.map(|()| None),
+        News::Stopped => return Ok(None),
         News::Started => (Command::StartAttempt { task, attempt, worker, at }, None),
         News::GivenBack => {
             (Command::ReturnLease { task, attempt, worker, at }, Some(Ended::Badly(GIVEN_BACK)))
         }
         News::Failed(cause) => {
-            let failure = Failure { worker, task, attempt, cause, self_test: None };
+            let failure = Failure { worker, task, attempt, cause, self_test: None, effort };
             return failures::record(parts, failure, fleet).await;
         }
         News::Verdict { cause, self_test } => {
-            let failure = Failure { worker, task, attempt, cause, self_test: Some(self_test) };
+            let failure =
+                Failure { worker, task, attempt, cause, self_test: Some(self_test), effort };
             return failures::record(parts, failure, fleet).await;
         }
     };
-    propose(&parts.raft, command).await.map(|()| ended)
+    propose(&parts.raft, command.with_effort(effort)).await.map(|()| ended)
 }
 
 /// A proof that a worker has sent.
@@ -124,6 +152,7 @@ struct Statement {
 async fn complete(
     parts: &Parts,
     proven: Proven,
+    effort: Option<Effort>,
     is_own: Result<(), WorkerError>,
     parent: &TraceContext,
 ) -> Result<Option<Ended>, WorkerError> {
@@ -147,7 +176,7 @@ async fn complete(
     let mut completing =
         Span::begin(if completes { "complete" } else { "reject" }, SpanKind::Internal, parent);
     completing.tell_text("zkpnet.task_id", task);
-    propose(&parts.raft, command).await.inspect_err(|_| completing.fail())?;
+    propose(&parts.raft, command.with_effort(effort)).await.inspect_err(|_| completing.fail())?;
     if completes {
         let age_ms = parts.raft.now().0.saturating_sub(submitted_at.0);
         // The circuit is registered, which bounds the number of labels.
@@ -296,6 +325,7 @@ impl Meters {
             News::Proven { .. } => &self.proven,
             News::Failed(_) | News::Verdict { .. } => &self.failed,
             News::GivenBack => &self.given_back,
+            News::Stopped => return,
         };
         counter.increment(1);
     }

@@ -11,10 +11,13 @@
 //! machine lacks memory for proofs or loads. A key that has lost its tables must earn new ones.
 
 use super::admission::TicketId;
+use super::steps::LoadTimes;
 use metrics::Gauge;
+use parking_lot::Mutex;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::sync::watch;
 use zkpnet_base::telemetry::table;
 use zkpnet_ledger::{CircuitId, Digest};
@@ -25,6 +28,8 @@ use zkpnet_store::{Pin, Store};
 const TABLES_AFTER_PROOFS: u64 = 8;
 /// When this many proofs are counted, all counts are halved, so that old proofs lose their weight.
 const COUNTED_PROOFS_MAX: u64 = 128;
+/// A proof pays at most one part in so many of its own CPU time for tables.
+const TABLES_SURCHARGE_PARTS: u32 = 4;
 /// How many names of one circuit are remembered. Tags and tenants can share the same files.
 const NAMES_PER_CIRCUIT_MAX: usize = 16;
 /// The most names in a report. Every heartbeat carries them.
@@ -35,6 +40,28 @@ pub(super) struct Resident {
     pub(super) circuit: LoadedCircuit,
     /// Its files in a worker's cache. They are read again to explain a wrong witness.
     pub(super) files: Vec<Pinned>,
+    pub(super) load: LoadTimes,
+    /// The CPU time of making its tables, as far as no proof has paid for it.
+    unpaid: Mutex<Duration>,
+}
+
+impl Resident {
+    pub(super) fn new(circuit: LoadedCircuit, files: Vec<Pinned>) -> Self {
+        Self { circuit, files, load: LoadTimes::default(), unpaid: Mutex::default() }
+    }
+
+    pub(super) fn owe_for_tables(&self, cpu_time: Duration) {
+        *self.unpaid.lock() += cpu_time;
+    }
+
+    /// What a proof with this CPU time pays for the tables. The proofs that gain from them share
+    /// their cost, so that none of them becomes expensive.
+    pub(super) fn pay_for_tables(&self, of_proof: Duration) -> Duration {
+        let mut unpaid = self.unpaid.lock();
+        let paid = (of_proof / TABLES_SURCHARGE_PARTS).min(*unpaid);
+        *unpaid -= paid;
+        paid
+    }
 }
 
 /// A file of a loaded circuit. It cannot be evicted, and counts as used until this is dropped.
@@ -323,7 +350,7 @@ mod tests {
             key.prover().unwrap();
             let def = CircuitDef::new(name, key.digest(), None).unwrap();
             let circuit = LoadedCircuit::Bellman(Arc::clone(&key));
-            cache.put(def, Resident { circuit, files: Vec::new() }, &mut Evicted::default());
+            cache.put(def, Resident::new(circuit, Vec::new()), &mut Evicted::default());
             (def, key)
         });
         (cache, first, second)
@@ -446,7 +473,7 @@ mod tests {
         prover.prove(std::fs::read(folder.join("circuit.wtns")).unwrap()).unwrap();
         let mut cache =
             Cache { tables_bytes_max: u64::MAX, ..Cache::new(watch::Sender::default()) };
-        cache.put(def, Resident { circuit, files: Vec::new() }, &mut Evicted::default());
+        cache.put(def, Resident::new(circuit, Vec::new()), &mut Evicted::default());
         let (resident, bare) = (Arc::clone(&cache.entries[&def].resident), cache.bytes());
         let earn = |cache: &mut Cache| {
             let due = (1..100).find_map(|proofs| {

@@ -6,6 +6,7 @@
 
 use super::cache::Pinned;
 use super::resources::Ticket;
+use super::steps::{self, Step};
 use std::io::ErrorKind;
 use std::sync::Arc;
 use zeroize::Zeroizing;
@@ -114,7 +115,7 @@ impl Disk {
         }
         let source = self.source.as_ref().ok_or_else(|| FetchError::Source(missing.to_string()))?;
         loop {
-            match source.fetch(id, &self.store) {
+            match steps::time(Step::Fetching, || source.fetch(id, &self.store)) {
                 Ok(()) => {
                     pin.note_sound();
                     tracing::info!(file = %id.digest, "fetched a file");
@@ -169,7 +170,8 @@ impl Disk {
             }
             // Such a key is small, so the worker can prove without a disk.
             (Err(FetchError::NoRoom(_) | FetchError::Disk(_)), Some(source)) => {
-                let sent = source.fetch_without_disk(id.digest).map_err(unavailable)?;
+                let sent = steps::time(Step::Fetching, || source.fetch_without_disk(id.digest));
+                let sent = sent.map_err(unavailable)?;
                 let key = self.store.open_sent_key(digest, &sent).map_err(unavailable)?;
                 if key.circuit() != circuit {
                     return Err(unavailable("the key is for another circuit"));

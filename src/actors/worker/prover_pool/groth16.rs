@@ -9,7 +9,8 @@ use super::cache::{Held, Resident};
 use super::disk::{Disk, KeySource, LargeInput, confirm, unavailable};
 use super::installed::Installed;
 use super::resources::{Opened, Reservation, Resources, Stopped, Ticket, wait};
-use super::threads::Threads;
+use super::steps::{self, LoadTimes, Step};
+use super::threads::{Threads, run_load, with_generator};
 use super::{Made, ProofMaker, Prove, circuit_label, record_phases};
 use crate::coordinator::key_keeper::KeygenExecutor;
 use crate::self_test::{SelfTestProof, SelfTester};
@@ -23,6 +24,7 @@ use tokio::sync::watch;
 use zkpnet_base::telemetry::{cores, memory};
 use zkpnet_groth16 as groth16;
 use zkpnet_ledger::{CircuitId, Digest, FailureCause, FailureKind};
+use zkpnet_programs::cpu_time;
 use zkpnet_proof::circom::{CircomError, LoadError, Programs, WitnessError, memory_beyond_process};
 use zkpnet_proof::circuit::{
     CircuitDef, LoadedCircuit, NamedFiles, Proof, ProofError, Shortcuts, WitnessSource, input_bytes,
@@ -176,18 +178,26 @@ impl Groth16Prover {
         wait(&admitted, stop).map_err(stopped)?;
         let waited = began.elapsed();
         started();
-        let large = large.map(LargeInput::read).transpose()?;
+        let cpu_before = cpu_time::balance();
+        let large = steps::time(Step::Witness, || large.map(LargeInput::read).transpose())?;
         let large = large.as_ref().map(|content| content.as_slice());
         let compute = || {
             let began = Instant::now();
-            (resident.circuit.witness(input, large, programs, stop), began.elapsed())
+            let witness = || resident.circuit.witness(input, large, programs, stop);
+            (with_generator(witness), began.elapsed())
         };
-        let (witnessed, of_witness) = self.threads.run(1, compute).map_err(no_threads)?;
+        let computed = steps::time(Step::Witness, || self.threads.run(1, compute));
+        let (witnessed, of_witness) = computed.map_err(no_threads)?;
         let witnessed = witnessed.map_err(|error| failure(&error))?;
         let threads = ticket.widen(stop).map_err(stopped)?;
         let prove = || witnessed.prove(programs, (&bound, shortcuts), stop, &|| began.elapsed());
-        let made = self.threads.run(threads, prove).map_err(no_threads)?;
-        let (proof, mut times) = made.map_err(|error| failure(&error))?;
+        let (proof, mut times) = steps::time(Step::Proof, || {
+            let made = self.threads.run(threads, prove).map_err(no_threads)?;
+            // A built-in circuit computes its witness within the proof.
+            let made = made.inspect(|(_, times)| steps::add(Step::Witness, times.synthesis));
+            made.map_err(|error| failure(&error))
+        })?;
+        cpu_time::add(resident.pay_for_tables(cpu_time::balance().saturating_sub(cpu_before)));
         times.synthesis += of_witness;
         let (check, made) = match proof {
             Proof::Checked(proof) => (proof.took(), Made::Checked(proof)),
@@ -216,8 +226,16 @@ impl Groth16Prover {
         let mut loaded = None;
         loop {
             match ticket.open(name, def, loaded, input_bytes(), stop).map_err(stopped)? {
-                Some(opened) => return Ok(opened),
-                None => loaded = Some(self.load(ticket, &def, stop)?),
+                Some(opened) => {
+                    opened.resident.load.count_wait();
+                    return Ok(opened);
+                }
+                None => {
+                    let (resident, times) = LoadTimes::measure(|| self.load(ticket, &def, stop));
+                    let mut resident = resident?;
+                    resident.load = times;
+                    loaded = Some(resident);
+                }
             }
         }
     }
@@ -236,20 +254,20 @@ impl Groth16Prover {
             self.run_admitted(ticket, MemoryBound::default(), stop, prepare)?
                 .map_err(unavailable)?;
             let files = self.disk.keep(Vec::from_iter(pin));
-            return Ok(Resident { circuit: LoadedCircuit::Bellman(Arc::new(key)), files });
+            return Ok(Resident::new(LoadedCircuit::Bellman(Arc::new(key)), files));
         }
         let files: Vec<Digest> = def.files().chain([def.key]).collect();
         let pins = self.disk.files(&files, ticket)?;
         let path = |file: Digest| self.disk.store.path(&file);
         let read = || {
             self.reserve(ticket, def.memory(path).map_err(|it| load_failure(&it))?, stop)?;
-            let circuit =
-                LoadedCircuit::from_files(def, path, self.compiled.clone(), self.generator_limits);
-            circuit.map_err(|it| load_failure(&it))
+            let compiled = self.compiled.clone();
+            let load = || LoadedCircuit::from_files(def, path, compiled, self.generator_limits);
+            run_load(load).map_err(no_threads)?.map_err(|error| load_failure(&error))
         };
         let circuit = read();
         confirm(&pins)?;
-        Ok(Resident { circuit: circuit?, files: self.disk.keep(pins) })
+        Ok(Resident::new(circuit?, self.disk.keep(pins)))
     }
 
     /// Reserves free memory for a load. If too little is free, idle circuits leave the memory, and
@@ -308,6 +326,7 @@ impl Groth16Prover {
             let circuit = &resident.circuit;
             let made = threads.run(1, || circuit.make_tables(bytes_max, &pause));
             ticket.tables_made();
+            resident.owe_for_tables(cpu_time::take());
             let (circuit, bytes) = (circuit.label(), circuit.tables_bytes());
             match made {
                 Ok(()) => tracing::info!(circuit, bytes, "a key that is used often has tables"),

@@ -12,6 +12,7 @@ mod installed;
 mod preload;
 mod progress;
 mod resources;
+mod steps;
 mod threads;
 
 use crate::coordinator::worker_registry::Hints;
@@ -32,6 +33,7 @@ use actix::{Actor, ActorFuture, AsyncContext, Context, Handler, Message};
 use futures_util::FutureExt;
 use metrics::Gauge;
 use resources::Owned;
+use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::pin::{Pin, pin};
 use std::sync::{Arc, OnceLock};
@@ -39,7 +41,7 @@ use std::task::{self, Poll};
 use std::time::{Duration, Instant};
 use tokio::sync::Notify;
 use zkpnet_base::telemetry::table;
-use zkpnet_ledger::{CircuitId, Digest, FailureCause, FailureKind};
+use zkpnet_ledger::{CircuitId, Digest, Effort, FailureCause, FailureKind};
 use zkpnet_programs::cpu_time;
 use zkpnet_proof::{CheckedProof, CircuitInput, PhaseTimes, ProofBytes, Stop, catalog};
 
@@ -68,6 +70,57 @@ pub struct Prove {
 pub struct Proven {
     pub proof: Made,
     pub took: Duration,
+}
+
+/// How an attempt has ended, and what it has cost.
+#[derive(Debug)]
+pub struct Attempted {
+    pub result: Result<Proven, NoProof>,
+    /// `None` if the attempt did not get a thread, or has not left it.
+    pub effort: Option<Effort>,
+    /// The CPU time since the start, and so without the load, if the system measures it.
+    pub proof_cpu: Option<Duration>,
+}
+
+/// The proofs of [`ProofMaker::self_test`], and their CPU time.
+pub(super) struct SelfTested {
+    pub(super) proofs: Vec<SelfTestProof>,
+    pub(super) cpu: Duration,
+}
+
+/// What the thread of an attempt has measured.
+#[derive(Clone, Copy)]
+struct Measured {
+    effort: Effort,
+    proof_cpu: Duration,
+}
+
+/// Measures an attempt until it is dropped, so that one that panics is measured too.
+struct Measuring {
+    received: Instant,
+    cpu_before_start: Cell<Duration>,
+    result: Arc<OnceLock<Measured>>,
+}
+
+impl Measuring {
+    fn begin(received: Instant, result: Arc<OnceLock<Measured>>) -> Self {
+        cpu_time::take();
+        steps::begin(received);
+        Self { received, cpu_before_start: Cell::default(), result }
+    }
+}
+
+impl Drop for Measuring {
+    fn drop(&mut self) {
+        let cpu = cpu_time::take();
+        let effort = Effort { cpu_us: micros(cpu), steps: steps::end(self.received) };
+        let proof_cpu = cpu.saturating_sub(self.cpu_before_start.get());
+        self.result.get_or_init(|| Measured { effort, proof_cpu });
+    }
+}
+
+pub(super) fn micros(time: Duration) -> u64 {
+    u64::try_from(time.as_micros()).unwrap_or(u64::MAX)
 }
 
 /// A proof that may have been verified.
@@ -149,13 +202,13 @@ pub trait ProofMaker: Send + Sync + 'static {
 struct MakeProof {
     request: Prove,
     started: Arc<Notify>,
-    /// Gets the CPU time since the start.
-    cpu: Arc<OnceLock<Duration>>,
+    received: Instant,
+    measured: Arc<OnceLock<Measured>>,
     progress: Progress,
 }
 
 #[derive(Message)]
-#[rtype(result = "Option<Vec<SelfTestProof>>")]
+#[rtype(result = "Option<SelfTested>")]
 struct TestSelf(u64);
 
 #[derive(Clone)]
@@ -166,19 +219,22 @@ pub struct ProverPoolHandle {
 }
 
 impl ProverPoolHandle {
-    /// Calls `on_start` if the proof starts, before it returns. Also returns the proof's CPU time,
-    /// if the system measures it.
+    /// Calls `on_start` if the proof starts, before it returns. `received` is when the worker got
+    /// the order.
     pub async fn prove(
         &self,
         request: Prove,
+        received: Instant,
         progress: &Progress,
         on_start: impl FnOnce(),
-    ) -> Result<(Proven, Option<Duration>), NoProof> {
-        let (started, cpu) = (Arc::new(Notify::new()), Arc::new(OnceLock::new()));
+    ) -> Attempted {
+        let started = Arc::new(Notify::new());
+        let measured = Arc::new(OnceLock::new());
         let message = MakeProof {
             request,
             started: Arc::clone(&started),
-            cpu: Arc::clone(&cpu),
+            received,
+            measured: Arc::clone(&measured),
             progress: progress.clone(),
         };
         let mut answer = pin!(self.address.ask(message, WAIT_LIMIT));
@@ -199,19 +255,21 @@ impl ProverPoolHandle {
             answer_so_far = tokio::time::timeout(left, &mut answer).await.ok();
         }
         let answer = answer_so_far.unwrap_or(Err(AskError::NoReply(ProverPool::NAME)));
-        let proven = answer.unwrap_or_else(|error| {
+        let result = answer.unwrap_or_else(|error| {
             Err(match error {
                 AskError::Full(_) | AskError::Stopped(_) => NoProof::NotTried(error.to_string()),
                 AskError::NoReply(_) => {
                     NoProof::Failed(FailureCause::new(FailureKind::ProverError, &error.to_string()))
                 }
             })
-        })?;
-        Ok((proven, cpu.get().copied().filter(|time| !time.is_zero())))
+        });
+        let measured = measured.get();
+        let proof_cpu = measured.map(|measured| measured.proof_cpu).filter(|cpu| !cpu.is_zero());
+        Attempted { result, effort: measured.map(|measured| measured.effort), proof_cpu }
     }
 
     /// See [`ProofMaker::self_test`]. `None` also if the pool has no room for it.
-    pub(super) async fn self_test(&self, challenge: u64) -> Option<Vec<SelfTestProof>> {
+    pub(super) async fn self_test(&self, challenge: u64) -> Option<SelfTested> {
         self.address.ask(TestSelf(challenge), PROVE_LIMIT).await.ok()?
     }
 
@@ -298,21 +356,20 @@ impl Handler<Ask<MakeProof>> for ProverPool {
             (self.pool.clone(), Arc::clone(&self.maker), self.running.clone());
         actix_rt::spawn(async move {
             let Ask { message, reply } = ask;
-            let MakeProof { request: message, started, cpu, progress } = message;
+            let MakeProof { request: message, started, received, measured, progress } = message;
             let stop = message.stop.clone();
             let circuit = circuit_label(&message.circuit);
             let job = move || {
                 let began = Instant::now();
                 let _running = Running::enter(&running);
                 let _entered = progress.enter();
+                let measuring = Measuring::begin(received, measured);
                 let started = || {
-                    // The load of the circuit does not count.
-                    cpu_time::take();
+                    measuring.cpu_before_start.set(cpu_time::balance());
                     started.notify_one();
                 };
                 let made = maker.make(&message, &started);
                 let took = began.elapsed();
-                cpu.get_or_init(cpu_time::take);
                 (maker.label(&message), made.map(|proof| Proven { proof, took }))
             };
             let made = pool.run(job).await;
@@ -345,9 +402,16 @@ impl Handler<Ask<TestSelf>> for ProverPool {
         let (pool, maker) = (self.pool.clone(), Arc::clone(&self.maker));
         let Ask { message: TestSelf(challenge), reply } = ask;
         actix_rt::spawn(async move {
-            reply.send(match pool.run(move || maker.self_test(challenge)).await {
-                Ok(proofs) => proofs,
-                Err(JobError::Panicked(_)) => Some(Vec::new()),
+            let test = move || {
+                cpu_time::take();
+                let proofs = maker.self_test(challenge)?;
+                Some(SelfTested { proofs, cpu: cpu_time::take() })
+            };
+            reply.send(match pool.run(test).await {
+                Ok(tested) => tested,
+                Err(JobError::Panicked(_)) => {
+                    Some(SelfTested { proofs: Vec::new(), cpu: Duration::ZERO })
+                }
                 Err(_) => None,
             });
         });
@@ -457,9 +521,15 @@ mod tests {
             hints: Default::default(),
             stop: Stop::new(),
         };
-        pool.prove(request(Digest(spec.shape().digest)), &Progress::default(), || {})
-            .await
-            .unwrap();
+        pool.prove(
+            request(Digest(spec.shape().digest)),
+            Instant::now(),
+            &Progress::default(),
+            || {},
+        )
+        .await
+        .result
+        .unwrap();
         let refused = prover.make(&request(Digest::ZERO), &|| {}).unwrap_err();
         assert!(refused.message().contains("other constraints"), "{}", refused.message());
         supervisor.retire().await;

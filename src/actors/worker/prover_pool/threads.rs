@@ -1,10 +1,13 @@
 //! The threads on which a proof runs once it is admitted.
 
 use super::progress::{self, Phase};
+use crate::runtime::{Party, on_own_threads};
 use parking_lot::Mutex;
 use rayon::{ThreadPool, ThreadPoolBuildError, ThreadPoolBuilder};
+use std::time::Duration;
 use zkpnet_programs::cpu_time;
 use zkpnet_proof::wipe_stack;
+use zkpnet_witness::metered;
 
 /// How many idle threads are kept, in pools of all sizes, for each thread that may prove. This is
 /// enough to alternate between one proof on all threads and one proof on each thread.
@@ -55,11 +58,28 @@ impl Threads {
     }
 }
 
+/// Runs work that may run or compile a witness generator. Those have threads of their own, whose
+/// CPU time goes to this thread's account.
+pub(super) fn with_generator<R>(work: impl FnOnce() -> R) -> R {
+    cpu_time::with_helper_threads(|| metered(Duration::MAX, work))
+}
+
+/// Runs a load on threads that end with it, and waits for it. Their CPU time goes to the caller's
+/// account. On the process's pool, it could not be told from that of other loads.
+pub(super) fn run_load<R: Send>(
+    work: impl FnOnce() -> R + Send,
+) -> Result<R, ThreadPoolBuildError> {
+    let measured = || (with_generator(work), rayon::broadcast(|_| cpu_time::take()));
+    let threads = rayon::current_num_threads();
+    let (result, times) = on_own_threads("keys-load", Party::Node, threads, measured)?;
+    cpu_time::add(times.into_iter().sum());
+    Ok(result)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
     use std::thread;
-    use std::time::Duration;
 
     const UNIT: Duration = Duration::from_millis(100);
 
@@ -79,8 +99,10 @@ mod tests {
         };
         assert_eq!(units(|| drop(rayon::broadcast(|_| burn()))), 2.0);
         assert_eq!(units(|| thread::spawn(burn).join().unwrap()), 0.0);
-        assert!(
-            units(|| cpu_time::with_helper_thread(|| thread::spawn(burn).join().unwrap())) >= 1.0
-        );
+        let with_helper = || (thread::spawn(burn).join().unwrap(), UNIT);
+        cpu_time::with_helper_threads(with_helper);
+        assert_eq!(cpu_time::take().div_duration_f64(UNIT).round(), 1.0);
+        run_load(|| rayon::join(burn, burn)).unwrap();
+        assert_eq!(cpu_time::take().div_duration_f64(UNIT).round(), 2.0);
     }
 }

@@ -5,21 +5,26 @@ use super::spool::UnreportedProof;
 use super::{CallError, Coordinator, RETRY_PAUSE};
 use crate::coordinator::worker_registry::{Assignment, IdleTimes, LeaseName, News, Report};
 use crate::runtime::StopOnDrop;
-use crate::self_test::challenge;
-use crate::worker::prover_pool::{NoProof, Progress, Prove, Proven, ProverPoolHandle};
+use crate::self_test::{SelfTestProof, challenge};
+use crate::worker::prover_pool::{
+    Attempted, NoProof, Progress, Prove, Proven, ProverPoolHandle, micros,
+};
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::pin::pin;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::Instant;
 use tokio::sync::{Notify, OwnedSemaphorePermit, watch};
 use tokio::task::JoinHandle;
 use zkpnet_base::common::nearest_millis;
 use zkpnet_base::telemetry::liveness::ThreadTimes;
 use zkpnet_base::telemetry::trace::{self, Span, SpanKind, TraceContext};
-use zkpnet_ledger::WorkerId;
+use zkpnet_ledger::{Effort, WorkerId};
 use zkpnet_planted::{Failpoint, is_failpoint_enabled};
 use zkpnet_proof::Stop;
+
+/// An attempt that is stopped after less CPU time has only waited, and is not worth a log entry.
+const STOPPED_CPU_US_MIN: u64 = 1_000;
 
 #[derive(Clone)]
 pub(super) struct ProofJob {
@@ -31,6 +36,8 @@ pub(super) struct ProofJob {
     pub(super) held: Held,
     /// The CPU time of the proof, once this process has made it.
     pub(super) cpu_ms: Option<u64>,
+    /// What the attempt has cost, once it has ended.
+    pub(super) effort: Option<Effort>,
 }
 
 impl ProofJob {
@@ -50,7 +57,8 @@ impl ProofJob {
     }
 
     /// Reports a proof that an earlier process of this worker has made.
-    pub(super) async fn deliver(self, proof: UnreportedProof) {
+    pub(super) async fn deliver(mut self, proof: UnreportedProof) {
+        self.effort = proof.effort;
         self.report(
             News::Proven { proof: proof.proof, proving: proof.proving, checked: None },
             None,
@@ -63,6 +71,7 @@ impl ProofJob {
         mut self,
         pool: ProverPoolHandle,
         assignment: Assignment,
+        received: Instant,
         slot: OwnedSemaphorePermit,
         revoked: Arc<Notify>,
     ) {
@@ -76,25 +85,20 @@ impl ProofJob {
         let mut notes_start = None;
         let on_start = || notes_start = Some(self.note_start(trace));
         let progress = self.held.progress(self.lease);
-        let proven = prove(&pool, assignment, &revoked, &progress, on_start).await;
+        let Attempted { result: proven, effort, proof_cpu } =
+            prove(&pool, assignment, received, &revoked, &progress, on_start).await;
+        self.effort = effort;
         let self_test = match &proven {
-            Err(NoProof::Failed(cause)) if cause.kind.is_verdict() => {
-                pool.self_test(challenge(task, attempt)).await
-            }
+            Err(NoProof::Failed(cause)) if cause.kind.is_verdict() => self.test_self(&pool).await,
             _ => None,
         };
         drop(slot);
         // A proof that was finished in spite of the revocation is reported, too. The ledger accepts
         // it if the task is still open.
         let news = match proven {
-            Ok((proven, cpu)) => {
-                self.cpu_ms = cpu.map(nearest_millis);
-                let proof = proven.proof.bytes().to_vec();
-                self.held.finish(self.lease, &proof, proven.took);
-                let (ms, trace_id) = (proven.took.as_secs_f64() * 1e3, span.context().trace());
-                tracing::info!(%task, attempt = attempt.0, %trace_id, ms, "made a proof");
-                let checked = proven.proof.checked().map(Arc::new);
-                News::Proven { proof, proving: proven.took, checked }
+            Ok(proven) => {
+                self.cpu_ms = proof_cpu.map(nearest_millis);
+                self.keep(proven, &span.context())
             }
             Err(NoProof::Failed(cause)) => {
                 span.fail();
@@ -106,8 +110,11 @@ impl ProofJob {
             Err(NoProof::Stopped) => {
                 span.fail();
                 tracing::info!(%task, attempt = attempt.0, "stopped proving: the task is over");
-                notes_start.iter().for_each(JoinHandle::abort);
-                return self.drop_unreported();
+                notes_start.take().iter().for_each(JoinHandle::abort);
+                if effort.is_none_or(|effort| effort.cpu_us < STOPPED_CPU_US_MIN) {
+                    return self.drop_unreported();
+                }
+                News::Stopped
             }
             Err(NoProof::NotTried(reason)) => {
                 span.fail();
@@ -128,6 +135,27 @@ impl ProofJob {
         self.held.remove(self.lease);
     }
 
+    /// Keeps a proof until it is acknowledged, and returns its report.
+    fn keep(&self, proven: Proven, span: &TraceContext) -> News {
+        let (task, attempt) = self.lease;
+        let proof = proven.proof.bytes().to_vec();
+        let (proving, effort) = (proven.took, self.effort);
+        self.held.finish(UnreportedProof { task, attempt, proof: proof.clone(), proving, effort });
+        let (ms, trace_id) = (proving.as_secs_f64() * 1e3, span.trace());
+        tracing::info!(%task, attempt = attempt.0, %trace_id, ms, "made a proof");
+        News::Proven { proof, proving, checked: proven.proof.checked().map(Arc::new) }
+    }
+
+    /// Backs a verdict with a self-test. The task that has made it necessary pays for it.
+    async fn test_self(&mut self, pool: &ProverPoolHandle) -> Option<Vec<SelfTestProof>> {
+        let (task, attempt) = self.lease;
+        let tested = pool.self_test(challenge(task, attempt)).await?;
+        if let Some(effort) = &mut self.effort {
+            effort.cpu_us = effort.cpu_us.saturating_add(micros(tested.cpu));
+        }
+        Some(tested.proofs)
+    }
+
     /// Reports the start of the proof, which does not wait until a quorum has recorded it. The
     /// report is repeated, because the time limit of the attempt begins with it.
     fn note_start(&self, trace: Option<TraceContext>) -> JoinHandle<()> {
@@ -144,6 +172,7 @@ impl ProofJob {
             attempt,
             news,
             cpu_ms: self.cpu_ms,
+            effort: self.effort,
             trace,
         }
     }
@@ -172,16 +201,17 @@ impl ProofJob {
 async fn prove(
     pool: &ProverPoolHandle,
     assignment: Assignment,
+    received: Instant,
     revoked: &Notify,
     progress: &Progress,
     on_start: impl FnOnce(),
-) -> Result<(Proven, Option<Duration>), NoProof> {
+) -> Attempted {
     let Assignment { circuit, proving_key, constraints, input, hints, .. } = assignment;
     let stop = Stop::new();
     let request = Prove { circuit, proving_key, constraints, input, hints, stop: stop.clone() };
     // The pool gives up on a proof that takes too long. That proof must then stop.
     let _unwanted = StopOnDrop(stop.clone());
-    let mut proving = pin!(pool.prove(request, progress, on_start));
+    let mut proving = pin!(pool.prove(request, received, progress, on_start));
     tokio::select! {
         biased;
         proven = &mut proving => proven,
@@ -195,8 +225,8 @@ async fn prove(
 struct Entry {
     /// Notified when the lease is revoked.
     revoked: Arc<Notify>,
-    /// The proof and the time it took, once it is made.
-    finished: Option<(Vec<u8>, Duration)>,
+    /// The proof, once it is made.
+    finished: Option<UnreportedProof>,
     progress: Progress,
 }
 
@@ -252,9 +282,9 @@ impl Held {
     }
 
     /// Stores the lease's finished proof.
-    pub(super) fn finish(&self, lease: LeaseName, proof: &[u8], proving: Duration) {
-        if let Some(entry) = self.leases.lock().get_mut(&lease) {
-            entry.finished = Some((proof.to_vec(), proving));
+    pub(super) fn finish(&self, proof: UnreportedProof) {
+        if let Some(entry) = self.leases.lock().get_mut(&(proof.task, proof.attempt)) {
+            entry.finished = Some(proof);
         }
     }
 
@@ -282,12 +312,7 @@ impl Held {
 
     /// The finished proofs that no coordinator has acknowledged.
     pub(super) fn unreported(&self) -> Vec<UnreportedProof> {
-        let leases = self.leases.lock();
-        let finished = leases.iter().filter_map(|((task, attempt), entry)| {
-            let (proof, proving) = entry.finished.clone()?;
-            Some(UnreportedProof { task: *task, attempt: *attempt, proof, proving })
-        });
-        finished.collect()
+        self.leases.lock().values().filter_map(|entry| entry.finished.clone()).collect()
     }
 
     /// Returns when the worker holds no leases.

@@ -24,7 +24,7 @@ use futures_util::future::BoxFuture;
 use leases::{Held, ProofJob};
 use rand_core::{OsRng, RngCore};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio::sync::{Semaphore, watch};
 use zkpnet_base::common::Pause;
 use zkpnet_ledger::{CircuitId, Incarnation, Rejection, WorkerId};
@@ -309,6 +309,7 @@ impl Session {
             coordinator: Arc::clone(&self.coordinator),
             held: self.held.clone(),
             cpu_ms: None,
+            effort: None,
         }
     }
 
@@ -316,6 +317,7 @@ impl Session {
         let lease = (assignment.task, assignment.attempt);
         let Some(revoked) = self.held.add(lease) else { return };
         let proof_job = self.proof_job(lease);
+        let received = Instant::now();
         let held_max = (self.profile.capacity as usize).saturating_mul(HELD_PER_CAPACITY);
         if self.departure.has_begun() || self.held.count() > held_max {
             // The lease counts as held until it is returned, so the drain waits for it.
@@ -330,7 +332,7 @@ impl Session {
                     slot = slots.acquire_owned() => slot,
                 };
                 match slot {
-                    Ok(slot) => proof_job.run(pool, assignment, slot, revoked).await,
+                    Ok(slot) => proof_job.run(pool, assignment, received, slot, revoked).await,
                     // The drain has begun, so a lease that was not begun is returned.
                     Err(_) => proof_job.give_back().await,
                 }
@@ -384,7 +386,7 @@ impl Handler<Deliver> for Session {
         for proof in message.0 {
             let lease = (proof.task, proof.attempt);
             if self.held.add(lease).is_some() {
-                self.held.finish(lease, &proof.proof, proof.proving);
+                self.held.finish(proof.clone());
                 actix_rt::spawn(self.proof_job(lease).deliver(proof));
             }
         }

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use std::{fs, io};
 use zkpnet_base::codec;
-use zkpnet_ledger::{Attempt, TaskId, WorkerId};
+use zkpnet_ledger::{Attempt, Effort, TaskId, WorkerId};
 use zkpnet_system::write_private;
 
 /// The largest file. A thousand proofs take half a megabyte, and their public signals may take a
@@ -25,6 +25,15 @@ pub struct UnreportedProof {
     pub proof: Vec<u8>,
     /// How long proving took.
     pub proving: Duration,
+    #[serde(skip)]
+    pub effort: Option<Effort>,
+}
+
+/// The file's content. The last release has written only the proofs.
+#[derive(Serialize, Deserialize)]
+struct Content {
+    proofs: Vec<UnreportedProof>,
+    efforts: Vec<Option<Effort>>,
 }
 
 impl std::fmt::Debug for UnreportedProof {
@@ -66,7 +75,11 @@ impl Spool {
             }
             _ => fs::read(&self.path).map_err(|error| self.error("read", error))?,
         };
-        codec::decode(&bytes).map_err(|error| self.error("read", error))
+        let Ok(Content { proofs, efforts }) = codec::decode(&bytes) else {
+            return codec::decode(&bytes).map_err(|error| self.error("read", error));
+        };
+        let with_effort = |(proof, effort)| UnreportedProof { effort, ..proof };
+        Ok(proofs.into_iter().zip(efforts).map(with_effort).collect())
     }
 
     /// Stores these proofs and no others. Without any proofs, the file is removed. Blocks.
@@ -79,7 +92,9 @@ impl Spool {
                 _ => Ok(()),
             };
         }
-        let bytes = codec::encode(&proofs.to_vec()).map_err(|error| self.error("write", error))?;
+        let efforts = proofs.iter().map(|proof| proof.effort).collect();
+        let content = Content { proofs: proofs.to_vec(), efforts };
+        let bytes = codec::encode(&content).map_err(|error| self.error("write", error))?;
         write_private(&self.path, &bytes).map_err(|error| self.error("write", error))
     }
 
@@ -95,7 +110,16 @@ mod tests {
     fn proof(number: u128) -> UnreportedProof {
         let task = TaskId(uuid::Uuid::from_u128(number));
         let proving = Duration::from_millis(7);
-        UnreportedProof { task, attempt: Attempt(3), proof: vec![1, 2, 3], proving }
+        let effort = Some(Effort { cpu_us: 9, ..Effort::default() });
+        UnreportedProof { task, attempt: Attempt(3), proof: vec![1, 2, 3], proving, effort }
+    }
+
+    #[test]
+    fn the_spool_of_the_last_release_is_read() {
+        let folder = tempfile::tempdir().unwrap();
+        let spool = Spool::of(folder.path(), &WorkerId::new("worker").unwrap());
+        fs::write(&spool.path, codec::encode(&vec![proof(1)]).unwrap()).unwrap();
+        assert_eq!(spool.read().unwrap(), [UnreportedProof { effort: None, ..proof(1) }]);
     }
 
     #[test]

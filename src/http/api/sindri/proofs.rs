@@ -62,6 +62,8 @@ pub(super) struct ProofInfo {
     compute_time_sec: Option<f64>,
     /// Seconds before that.
     queue_time_sec: Option<f64>,
+    /// Seconds of each step on the worker, and of CPU time.
+    compute_times: Option<BTreeMap<&'static str, f64>>,
     /// Why there is no proof.
     error: Option<String>,
     /// The proof for snarkjs.
@@ -109,6 +111,15 @@ impl ProofInfo {
             team,
             compute_time_sec: timings.map(|timings| seconds(timings.proving_ms)),
             queue_time_sec: timings.map(|timings| seconds(timings.queued_ms)),
+            compute_times: task.steps.map(|steps| {
+                BTreeMap::from([
+                    ("fetching", seconds(steps.fetching_ms.into())),
+                    ("loading", seconds(steps.loading_ms.into())),
+                    ("witness", seconds(steps.witness_ms.into())),
+                    ("proof", seconds(steps.proof_ms.into())),
+                    ("cpu", seconds(task.cpu_us.unwrap_or(0) / 1000)),
+                ])
+            }),
             error: failure(task).map(|(text, _)| text).or_else(|| is_cancelled.then(cancelled)),
             proof: None,
             public: None,

@@ -9,7 +9,7 @@ use zkpnet_actors::coordinator::circuits::CircuitService;
 use zkpnet_actors::coordinator::raft_node::AsOf;
 use zkpnet_actors::coordinator::tasks::{TaskList, TaskView};
 use zkpnet_actors::coordinator::webhooks::EndedTask;
-use zkpnet_api::{AsOfDocument, AttemptDocument, TaskDocument, TimingsDocument};
+use zkpnet_api::{AsOfDocument, AttemptDocument, StepsDocument, TaskDocument, TimingsDocument};
 use zkpnet_ledger::{
     AttemptEnd, AttemptRecord, FailureCause, FailureReason, Labels, Task, TaskState, Timings,
     UnixMillis, WaitingFor,
@@ -27,6 +27,23 @@ fn timings_document(timings: &Timings) -> TimingsDocument {
         proving: timings.proving_ms,
         verifying: timings.verifying_ms,
     }
+}
+
+pub(crate) fn steps_document(task: &Task) -> Option<StepsDocument> {
+    let steps = task.steps?;
+    Some(StepsDocument {
+        queued: task.deciding_attempt()?.granted_at.0.saturating_sub(task.created_at.0),
+        waiting: steps.waiting_ms.into(),
+        fetching: steps.fetching_ms.into(),
+        loading: steps.loading_ms.into(),
+        witness: steps.witness_ms.into(),
+        proof: steps.proof_ms.into(),
+    })
+}
+
+/// Rounds down, so that no bill has more than was used.
+pub(crate) const fn cpu_ms(cpu_us: u64) -> u64 {
+    cpu_us / 1000
 }
 
 pub(super) fn list_documents(
@@ -127,6 +144,9 @@ fn record_document(task: &Task, names: &[String]) -> TaskDocument {
         completed_at: task.finished_at().map(rfc3339),
         deadline: task.deadline.map(rfc3339),
         timings_ms,
+        steps_ms: steps_document(task),
+        cpu_ms: task.cpu_us.map(cpu_ms),
+        submitted_by: task.submitted_by.as_ref().map(ToString::to_string),
         meta: meta(&task.labels),
         keep_inputs: (!task.keeps_inputs).then_some(false),
         ..TaskDocument::default()

@@ -288,8 +288,12 @@ pub(crate) async fn retry(call: Call, payload: Payload, path: Path<String>) -> A
     let idempotency_key = idempotency_key(call.request.headers())?;
     read_empty_body(&call.request, payload, &call.limits).await?;
     call.count(idempotency_key.as_ref()).await?;
-    let retry =
-        Retry { tenant: call.caller.tenant, task, idempotency_key: idempotency_key.clone() };
+    let retry = Retry {
+        tenant: call.caller.tenant,
+        task,
+        idempotency_key: idempotency_key.clone(),
+        submitted_by: call.caller_id(),
+    };
     let receipt = call.state.tasks.retry(retry, span_of(&call.request)).await?;
     Ok(respond_accepted(&receipt.for_key(idempotency_key.as_ref()), call.id))
 }

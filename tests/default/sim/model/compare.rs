@@ -35,6 +35,7 @@ impl Model {
             );
         }
         self.compare_tenants(ledger)?;
+        self.compare_usage(ledger)?;
         let policy = self.policy.clone();
         for task in &mut self.tasks {
             compare_task(task, ledger, &policy)?;
@@ -49,6 +50,22 @@ impl Model {
 }
 
 impl Model {
+    /// Every task that has ended counts once for its tenant, even after it is forgotten.
+    fn compare_usage(&self, ledger: &Ledger) -> Checked {
+        for tenant in (0..u64::from(TENANTS)).map(TenantId) {
+            let mut sum = UsageTotals::default();
+            let rows = ledger.usage_rows(Day(0)..=Day(u64::MAX), Some(tenant));
+            rows.for_each(|row| sum += row.totals);
+            let ended =
+                || self.tasks.iter().filter(|task| task.tenant == tenant && !task.is_open());
+            let count = |status| ended().filter(|task| task.status() == status).count() as u64;
+            let ends = [TaskStatus::Completed, TaskStatus::Failed, TaskStatus::Cancelled];
+            prop_assert_eq!([sum.completed, sum.failed, sum.cancelled], ends.map(count));
+            prop_assert_eq!(sum.attempts, ended().map(|task| u64::from(task.latest)).sum::<u64>());
+        }
+        Ok(())
+    }
+
     fn compare_tenants(&self, ledger: &Ledger) -> Checked {
         let numbers = || (0..=self.tenants.len() as u64).map(TenantId);
         let known: Vec<_> = ledger.all_tenants().into_iter().map(|it| (it.id, it.quota)).collect();

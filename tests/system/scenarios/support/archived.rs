@@ -41,10 +41,16 @@ const TASKS: &str = "SELECT jsonb_strip_nulls(jsonb_build_object( \
         ELSE t.failure_reason END, \
     'created_at', pg_temp.told(t.created_ms), 'started_at', pg_temp.told(a.started_ms), \
     'completed_at', pg_temp.told(t.finished_ms), 'deadline', pg_temp.told(t.deadline_ms), \
+    'submitted_by', t.submitted_by, 'cpu_ms', t.cpu_us / 1000, \
+    'steps_ms', CASE WHEN t.waiting_ms IS NOT NULL THEN jsonb_build_object( \
+        'queued', coalesce(t.queued_ms, a.granted_ms - t.created_ms), 'waiting', t.waiting_ms, \
+        'fetching', t.fetching_ms, 'loading', t.loading_ms, 'witness', t.witness_ms, \
+        'proof', t.proof_ms) END, \
     'timings_ms', CASE t.status WHEN 'completed' THEN jsonb_build_object( \
         'queued', t.queued_ms, 'proving', t.proving_ms, 'verifying', t.verifying_ms) END)) \
     FROM tasks AS t, LATERAL (SELECT \
         (array_agg(started_ms ORDER BY attempt DESC))[1] AS started_ms, \
+        max(granted_ms) AS granted_ms, \
         CASE WHEN bool_or(outcome <> 'completed') THEN jsonb_agg(jsonb_build_object( \
             'attempt', attempt, 'worker_id', worker, 'outcome', coalesce(outcome, 'running'), \
             'granted_at', pg_temp.told(granted_ms), 'started_at', pg_temp.told(started_ms), \

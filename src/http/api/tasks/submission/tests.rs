@@ -129,6 +129,7 @@ fn options_are_taken_and_wrong_ones_are_refused() {
         summary: Some("for Ada".into()),
         labels,
         keeps_inputs: true,
+        submitted_by: None,
     };
     assert_eq!(with(all).unwrap().1, expected);
     let wrong = |options: &str| with(options).unwrap_err();
