@@ -7,6 +7,7 @@
 extern crate self as zkpnet_api;
 
 mod accounts;
+mod audit;
 mod circuits;
 mod cluster;
 pub mod fields;
@@ -22,6 +23,7 @@ mod webhooks;
 mod workers;
 
 pub use accounts::*;
+pub use audit::*;
 pub use circuits::*;
 pub use cluster::*;
 pub use files::*;

@@ -17,6 +17,8 @@ pub struct TaskDocument {
     pub task_id: String,
     /// The task's status.
     pub status: StatusName,
+    /// The task's tenant. Present only if an operator reads a task of another tenant.
+    pub tenant: Option<String>,
     /// The kind of statement that the circuit proves.
     #[schema(example = "merkle_proof")]
     pub circuit_type: Option<String>,
@@ -176,6 +178,8 @@ pub struct ExplainResponse {
     pub task_id: String,
     /// The task's status.
     pub status: StatusName,
+    /// The task's tenant. Present only if an operator reads a task of another tenant.
+    pub tenant: Option<String>,
     /// The circuit's name.
     #[schema(example = "merkle-poseidon-4")]
     pub circuit: String,

@@ -71,6 +71,21 @@ impl ArchiveStore {
         Ok(Some(archived))
     }
 
+    /// The tenant of the task with this id.
+    ///
+    /// # Errors
+    /// As for [`ArchiveStore::task`].
+    pub async fn owner_of(&self, id: TaskId) -> Result<Option<TenantId>, ArchiveError> {
+        let read = async {
+            let client = self.connections.get(Purpose::Read, READ_TASK).await?;
+            rows(READ_TASK, &client, "SELECT tenant FROM tasks WHERE id = $1", &[&id.0]).await
+        };
+        let found = self.connections.bounded(READ_TASK, read).await?;
+        let Some(row) = found.first() else { return Ok(None) };
+        let tenant = get(row, "tenant").map_err(|detail| damaged(id, detail))?;
+        Ok(Some(TenantId(from_number(tenant))))
+    }
+
     /// The tenant's tasks that match `filter` and come before the position `before`. At most
     /// `limit` tasks, newest first, without proofs. If there are fewer than `limit`, there are no
     /// more.

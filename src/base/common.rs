@@ -27,6 +27,22 @@ impl Pause {
     }
 }
 
+/// Formats milliseconds since 1970 like `2026-01-02T03:04:05.678Z`. RFC 3339 cannot express times
+/// after the year 9999, so these become its last millisecond.
+#[must_use]
+pub fn rfc3339(unix_ms: u64) -> String {
+    let nanoseconds = i128::from(unix_ms) * 1_000_000;
+    let Ok(time) = time::OffsetDateTime::from_unix_timestamp_nanos(nanoseconds) else {
+        return "9999-12-31T23:59:59.999Z".to_owned();
+    };
+    let (year, month, day) = time.to_calendar_date();
+    let (hour, minute, second, millisecond) = time.to_hms_milli();
+    format!(
+        "{year:04}-{:02}-{day:02}T{hour:02}:{minute:02}:{second:02}.{millisecond:03}Z",
+        u8::from(month)
+    )
+}
+
 /// Whether an address from another process has the form `host:port`.
 pub fn is_usable_address(address: &str) -> bool {
     address.len() <= ADDRESS_BYTES_MAX

@@ -130,6 +130,7 @@ fn describe(task: ExplainResponse) -> String {
     let facts =
         [("task_id", &task.task_id), ("status", &task.status.0), ("circuit", &task.circuit)];
     let mut lines = facts.map(|(name, value)| format!("{name:12} {value}")).to_vec();
+    lines.extend(task.tenant.map(|tenant| format!("{:12} {tenant}", "tenant")));
     lines.push(format!("{}  submitted", task.submitted_at));
     for it in &task.attempts {
         let step = |time: &str, what: &str| format!("{time}  attempt {}: {what}", it.attempt);

@@ -19,6 +19,7 @@
 //! - 2: the node fails again until an operator corrects its configuration or its files.
 
 mod arguments;
+mod audit;
 mod backup;
 mod bench;
 mod circuit;
@@ -46,6 +47,7 @@ mod merkle;
 mod node_args;
 mod output;
 mod own_node;
+mod paging;
 mod proof;
 mod raft;
 mod service_user;
@@ -176,6 +178,9 @@ pub enum ClientCommand {
     Tenant(keys::TenantArgs),
     /// Show the tasks and the CPU time by tenant, circuit and day
     Usage(usage::UsageArgs),
+    /// Show who changed circuits, keys, tenants, webhooks and members, and who deleted tasks
+    #[command(after_help = "Example:\n  zkpnet audit --kind circuit --object age-check")]
+    Audit(audit::AuditArgs),
     /// Have messages sent to your server when tasks end
     Webhook(webhook::WebhookArgs),
     /// Measure a running service, with the program zkpnet-bench
@@ -258,6 +263,7 @@ pub fn run(command: ClientCommand) -> ExitCode {
         ClientCommand::Keys(args) => keys::run(&args),
         ClientCommand::Tenant(args) => keys::run_tenant(&args),
         ClientCommand::Usage(args) => usage::run(&args),
+        ClientCommand::Audit(args) => audit::run(&args),
         ClientCommand::Webhook(args) => webhook::run(&args),
         ClientCommand::Bench(args) => bench::run(&args),
         ClientCommand::Cluster(args) => cluster::run(args),

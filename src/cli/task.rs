@@ -387,6 +387,7 @@ fn describe(task: TaskDocument) -> String {
     let facts = [
         ("task_id", Some(task.task_id)),
         ("status", Some(task.status.0)),
+        ("tenant", task.tenant),
         ("circuit", Some(task.circuit)),
         ("circuit_version", task.circuit_version),
         ("outputs", outputs.map(str::to_owned)),

@@ -18,6 +18,7 @@ const GROUPS: [(&str, &[&str]); 5] = [
             "keys",
             "tenant",
             "usage",
+            "audit",
             "config",
             "tls",
             "raft",

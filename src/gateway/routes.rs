@@ -64,6 +64,7 @@ pub(super) fn configure(config: &mut web::ServiceConfig) {
             http::get("/api/v1/tenants", forward::get).route(web::post().to(forward::single_write)),
         )
         .service(put_or_delete("/api/v1/tenants/{name}"))
+        .service(http::get("/api/v1/audit", forward::get))
         .service(http::get("/api/v1/workers", forward::get))
         .service(http::get("/api/v1/cluster", forward::get))
         .service(web::resource("/api/v1/cluster/{rest:.*}").default_service(web::to(not_here)))
@@ -114,6 +115,7 @@ fn configure_dashboard(config: &mut web::ServiceConfig) {
         .service(page("/circuits/{id}"))
         .service(page("/circuits/{id}/{file}"))
         .service(page("/login").route(web::post().to(forward::question)))
+        .service(page("/audit"))
         .service(http::post("/logout", forward::idempotent_write))
         .service(page("/assets/{name}"));
 }

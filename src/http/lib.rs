@@ -7,6 +7,7 @@
 //! Reading order: `server` (sockets, paths and the middleware), `access` (permissions), `auth`
 //! (tokens and logins), `cors` and `event_source` (web pages), `request` (strict parsing),
 //! `problem` (errors), then the handlers in `api`. `dashboard` shows the same to people.
+//! `oversight` lets operators read the tasks of other tenants.
 //! `sampled` and `public_metrics` keep strangers from timing a proof.
 //! The requests and responses that clients share are in `zkpnet_api`.
 
@@ -17,6 +18,7 @@ mod cors;
 mod dashboard;
 mod departure;
 mod event_source;
+mod oversight;
 mod problem;
 mod public_metrics;
 mod rate_limit;

@@ -12,6 +12,7 @@ const EXAMINED_MAX: usize = 1_000;
 /// The tasks of one circuit that wait for a worker. All of them wait for the same thing.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Queue {
+    pub tenant: TenantId,
     pub circuit: CircuitId,
     pub tasks: u64,
     /// When the first of them was submitted.
@@ -20,20 +21,21 @@ pub struct Queue {
 }
 
 impl Ledger {
-    /// The tenant's tasks that ended at or after `since` and before `until`. Also returns the time
-    /// from which on none of them is missing. It is later than `since` if there are too many to
-    /// read at once. Then a call with this time as `until` returns earlier ones.
+    /// The tasks of a tenant, or of all, that ended at or after `since` and before `until`. Also
+    /// returns the time from which on none of them is missing. It is later than `since` if there
+    /// are too many to read at once. Then a call with this time as `until` returns earlier ones.
     #[must_use]
     pub fn ended_between(
         &self,
-        tenant: TenantId,
+        tenant: Option<TenantId>,
         since: UnixMillis,
         until: UnixMillis,
     ) -> (Vec<&Task>, UnixMillis) {
         let (mut ended, mut complete_since) = (Vec::new(), since);
         let first = |at| (at, TaskId(uuid::Uuid::nil()));
-        for finished in self.index.finished_by_tenant() {
-            let Some(tasks) = finished.by_tenant.get(&tenant) else { continue };
+        let by_tenant = self.index.finished_by_tenant().into_iter();
+        let own = by_tenant.filter_map(|finished| finished.by_tenant.get(&tenant?));
+        for tasks in own.chain(tenant.is_none().then_some(&self.index.finished)) {
             let latest = tasks.range(first(since)..first(until.max(since))).rev();
             for (count, (at, id)) in latest.enumerate() {
                 if count >= EXAMINED_MAX {
@@ -43,7 +45,7 @@ impl Ledger {
                 ended.extend(self.task(*id).map(|task| (*at, task)));
             }
         }
-        ended.retain(|(at, _)| *at >= complete_since);
+        ended.retain(|(at, task)| *at >= complete_since && !self.is_deleted(task.tenant));
         (ended.into_iter().map(|(_, task)| task).collect(), complete_since)
     }
 
@@ -54,6 +56,7 @@ impl Ledger {
         let queues = self.ready_of(tenant).filter_map(|tasks| {
             let first = self.tasks.get(&tasks.first()?.task)?;
             Some(Queue {
+                tenant,
                 circuit: first.circuit.clone(),
                 tasks: tasks.len() as u64,
                 since: first.created_at,

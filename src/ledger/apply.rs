@@ -244,6 +244,12 @@ impl Ledger {
             Command::EndKey { tenant, key, at } => self.end_key(*tenant, *key, *at, effects),
             Command::Webhook(command) => self.change_webhooks(command, effects),
             Command::Blob(command) => self.change_blobs(term, command, effects),
+            Command::Audited { author, at, command } => {
+                self.execute_audited(term, author.as_deref(), *at, command, effects)
+            }
+            Command::NoteMember { number, member } => {
+                self.note_member(*number, member.as_deref(), effects)
+            }
             Command::NoteKeyUses(uses) => {
                 self.note_key_uses(uses, effects);
                 Ok(Reply::Done)

@@ -3,6 +3,7 @@
 //! `at` is the leader's clock when it proposed the command. `term`, where present, is the term in
 //! which the proposer decided. The ledger rejects the command if its log entry is of another term.
 
+use super::audit_record::{Author, KnownMember};
 use super::blob_records::{KeyReport, PreparationJob, StagedKey, Staging};
 use super::caller::CallerId;
 use super::digest::Digest;
@@ -233,6 +234,18 @@ pub enum Command {
         /// Without this, a tenant that has open tasks stays.
         cancel_tasks: bool,
         at: UnixMillis,
+    },
+    /// Applies an administrative command, and adds what it has changed to the audit record.
+    Audited {
+        /// `None` if the cluster acts by itself.
+        author: Option<Box<Author>>,
+        at: UnixMillis,
+        command: Box<Command>,
+    },
+    /// Raft has added or changed this member, or with `None` removed it.
+    NoteMember {
+        number: u64,
+        member: Option<Box<KnownMember>>,
     },
     /// Ends a login to the dashboard.
     SignOut {

@@ -37,6 +37,7 @@ impl Ledger {
             || !self.history.fits(&self.tasks)
             || !self.blobs.fits()
             || !self.turns_fit()
+            || !self.shelves_fit()
         {
             return Err(InvariantViolation::IndexDiffers);
         }

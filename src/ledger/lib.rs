@@ -18,6 +18,8 @@ mod activity;
 mod admission;
 mod apply;
 mod archive;
+mod audit;
+mod audit_record;
 mod blame;
 mod blob_records;
 mod blob_table;
@@ -88,6 +90,11 @@ mod workers;
 pub use activity::Queue;
 pub use admission::{Arrival, TooLate};
 pub use archive::{ArchiveStatus, OutboxContent};
+pub use audit::AuditFilter;
+pub use audit_record::{
+    AuditAction, AuditEntry, AuditValue, AuditedObject, Author, FieldChange, KnownMember,
+    ObjectKind,
+};
 pub use blame::{Evidence, Owner, Ruling, SelfTest};
 pub use blob_records::{
     BlobId, BlobKey, BlobKind, BlobRecord, KeyCheck, KeyReport, LostBlob, Preparation,

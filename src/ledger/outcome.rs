@@ -1,5 +1,6 @@
 //! The result of a command: the reply to its proposer, events to broadcast, and data to write.
 
+use super::audit_record::AuditEntry;
 use super::digest::Digest;
 use super::ids::{Attempt, CircuitId, Incarnation, TaskId, TenantId, Term, UnixMillis, WorkerId};
 use super::record::RecordKey;
@@ -330,6 +331,8 @@ pub enum Event {
     OutboxChanged,
     /// A message to a webhook is due.
     DeliveriesChanged,
+    /// The audit record has a new entry.
+    Audited(Box<AuditEntry>),
     /// A blob is kept for a limited time.
     BlobStaged,
     /// Sweeps may have to clear what the tenant owned.

@@ -1,5 +1,6 @@
 //! The records of which the ledger consists on disk and in snapshots, and the data in them.
 
+use super::audit_record::{AuditEntry, KnownMember};
 use super::blob_records::{BlobKey, BlobRecord, KeyReport, Preparation};
 use super::digest::Digest;
 use super::history::ChangeId;
@@ -410,6 +411,9 @@ pub enum RecordKey {
     VersionName(CircuitId, u64),
     /// A [`Self::FormerKey`] that `replace-key` has withdrawn.
     WithdrawnKey(Digest),
+    /// An entry of the audit record, by its number.
+    Audit(u64),
+    KnownMember(u64),
 }
 
 /// See [`RecordKey::Meta`].
@@ -487,6 +491,8 @@ pub enum Record {
     /// The name of a version of earlier rules is not stored, but follows from its record.
     VersionName(CircuitId, u64, VersionName),
     WithdrawnKey(Digest),
+    Audit(Box<AuditEntry>),
+    KnownMember(u64, KnownMember),
 }
 
 impl Record {
@@ -521,6 +527,8 @@ impl Record {
             Self::WithdrawnKey(place) => RecordKey::WithdrawnKey(*place),
             Self::Usage(row) => RecordKey::Usage(row.key.clone()),
             Self::Unmeasured(attempt) => RecordKey::Unmeasured(attempt.task),
+            Self::Audit(entry) => RecordKey::Audit(entry.number),
+            Self::KnownMember(number, _) => RecordKey::KnownMember(*number),
         }
     }
 }

@@ -68,6 +68,10 @@ impl Ledger {
             RecordKey::DeletedTenant(id) => {
                 self.deleted_tenants.get(id).cloned().map(Record::DeletedTenant)
             }
+            RecordKey::Audit(number) => self.audit.entries.get(number).cloned().map(Record::Audit),
+            RecordKey::KnownMember(number) => {
+                Some(Record::KnownMember(*number, self.known_members.get(number)?.clone()))
+            }
             RecordKey::SignOuts(id) => self.sign_outs.get(id).cloned().map(Record::SignOuts),
             RecordKey::Usage(key) => self.usage_table.get(key).cloned().map(Record::Usage),
             RecordKey::Unmeasured(id) => self.unmeasured.get(id).cloned().map(Record::Unmeasured),
@@ -120,6 +124,8 @@ impl Ledger {
             .chain(self.usage_table.rows().cloned().map(Record::Usage))
             .chain(self.unmeasured.values().cloned().map(Record::Unmeasured))
             .chain(self.history_records())
+            .chain(self.audit.entries.values().cloned().map(Record::Audit))
+            .chain(self.known_members().map(|(id, member)| Record::KnownMember(id, member.clone())))
     }
 
     /// Builds a ledger from its records, in any order. Without records, the result is a new ledger.
@@ -185,6 +191,8 @@ impl Ledger {
             }
             Record::Blob(record) => self.blobs.insert(record),
             Record::DeletedTenant(it) => self.deleted_tenants.insert(it.id, it).is_none(),
+            Record::Audit(entry) => self.audit.entries.insert(entry.number, entry).is_none(),
+            Record::KnownMember(id, member) => self.known_members.insert(id, member).is_none(),
             Record::SignOuts(ended) => self.sign_outs.insert(ended.key, ended).is_none(),
             Record::Usage(row) => self.usage_table.add(row),
             Record::Unmeasured(due) => self.unmeasured.insert(due.task, due).is_none(),
@@ -214,6 +222,7 @@ impl Ledger {
         self.check_records()?;
         self.shares = self.shares_of_records();
         self.restore_paces();
+        self.rebuild_shelves();
         self.rebuild_turns();
         Ok(self)
     }

@@ -89,6 +89,7 @@ impl RulesVersion {
         9 compares_inputs,
         /// A proof stays until it is received or deleted.
         9 keeps_unread_proofs,
+        9 has_audit_record,
         /// Results make room for the labels of new tasks.
         9 makes_room_for_labels,
         /// An owner's choice holds for all tags of a circuit, and JSON needs known inputs.

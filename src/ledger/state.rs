@@ -1,5 +1,6 @@
 //! The ledger's state: its records, and indices derived from them.
 
+use super::audit_record::{AuditRecord, KnownMember};
 use super::blob_table::BlobTable;
 use super::digest::Digest;
 use super::first_rules::FirstRules;
@@ -50,6 +51,8 @@ pub struct Ledger {
     pub(super) deliveries: BTreeMap<DeliveryId, Delivery>,
     pub(super) circuit_fields: BTreeMap<CircuitId, Vec<CircuitField>>,
     pub(super) circuits_of_keys: BTreeMap<KeyId, CircuitId>,
+    pub(super) audit: AuditRecord,
+    pub(super) known_members: BTreeMap<u64, KnownMember>,
     pub(super) blobs: BlobTable,
     pub(super) usage_table: UsageTable,
     pub(super) unmeasured: BTreeMap<TaskId, UnmeasuredAttempt>,

@@ -154,6 +154,12 @@ impl Ledger {
         self.tenant(TenantId::DEFAULT).into_iter().chain(others.cloned()).collect()
     }
 
+    /// Whether there is a tenant besides that of the operators.
+    #[must_use]
+    pub fn has_other_tenants(&self) -> bool {
+        self.tenants.keys().any(|id| *id != TenantId::DEFAULT)
+    }
+
     #[must_use]
     pub fn api_key(&self, id: KeyId) -> Option<&ApiKey> {
         self.api_keys.get(&id)

@@ -562,6 +562,8 @@ pub struct ReplaceKey {
     pub replaces: Digest,
     /// A proving key in this node's folder. `None` makes a new key.
     pub key: Option<Digest>,
+    /// For the audit record.
+    pub author: Option<zkpnet_ledger::Author>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -644,7 +646,7 @@ impl Parts {
     }
 
     async fn replace(&self, request: ReplaceKey) -> Result<Circuit, ReplaceKeyError> {
-        let ReplaceKey { circuit: id, replaces, key } = request;
+        let ReplaceKey { circuit: id, replaces, key, author } = request;
         if leading_term(&self.raft.leadership()).is_none() {
             return Err(ReplaceKeyError::NotLeader);
         }
@@ -680,7 +682,7 @@ impl Parts {
         let provided = provided.await.map_err(|error| unavailable(&error))?;
         let (circuit, _key) =
             provided.map_err(|error| ReplaceKeyError::Refused(error.to_string()))?;
-        self.install(replaces, circuit).await
+        super::raft_node::on_behalf_of(author, self.install(replaces, circuit)).await
     }
 
     async fn install(

@@ -2,6 +2,7 @@
 
 use crate::coordinator::circuits::{CircuitService, NewKey, Step, UserCircuitView};
 use crate::coordinator::key_keeper::{KeyKeeperHandle, ReplaceKey};
+use crate::coordinator::raft_node::current_author;
 use crate::coordinator::request_error::RequestError;
 use std::time::Duration;
 use zkpnet_ledger::{BlobId, BlobKind, Circuit, CircuitId, Digest, TenantId};
@@ -42,7 +43,8 @@ impl KeyReplacement {
         if ptau.is_some() {
             return Err(invalid("ptau", "is only for circuits that users added"));
         }
-        Ok(Step::Done(keeper.replace(ReplaceKey { circuit, replaces, key }).await?))
+        let replace = ReplaceKey { circuit, replaces, key, author: current_author() };
+        Ok(Step::Done(keeper.replace(replace).await?))
     }
 }
 

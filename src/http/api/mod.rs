@@ -2,6 +2,7 @@
 //!
 //! `sindri` is for clients of Sindri, and `iden3` for clients of its prover-server.
 
+pub(super) mod audit;
 pub(super) mod backup;
 pub(super) mod batch;
 mod call;

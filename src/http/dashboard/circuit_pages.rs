@@ -109,7 +109,7 @@ pub(crate) async fn one(
 ) -> Result<HttpResponse, Problem> {
     let (viewer, range) = (Viewer::new(caller, &state), chosen_range(&request)?);
     let circuit = circuits::one(&state, &caller, &path).await?;
-    let (mut history, _guard) = History::read(&state, caller.tenant, range).await?;
+    let (mut history, _guard) = History::read(&state, Some(caller.tenant), range).await?;
     let id = caller.circuit(&circuit.circuit).ok();
     history.activity.ended.retain(|ending| Some(&ending.circuit) == id.as_ref());
     let versions = id.as_ref().filter(|id| is_own(id)).map(|id| state.circuits.history(id));

@@ -99,6 +99,7 @@ pub(super) fn section(viewer: &Viewer, history: &History, health: &Health) -> Ma
         0 => "Nothing is waiting.".to_owned(),
         _ => format!("{} with workers, {} waiting.", count(usage.running, "task"), number(waiting)),
     };
+    let tenants = history.activity.tenants.len() as u64;
     html! {
         section.(class) #first {
             h1 { (state) " " span { (more) } }
@@ -108,7 +109,7 @@ pub(super) fn section(viewer: &Viewer, history: &History, health: &Health) -> Ma
                     @if hidden > 0 { li { "and " (count(hidden, "more problem")) } }
                 }
             }
-            p { (tasks) }
+            p { (tasks) @if tenants > 0 { " This page counts all " (count(tenants, "tenant")) "." } }
         }
     }
 }
@@ -261,7 +262,13 @@ mod tests {
         let [foreign, shared, expiring] = ["secret:v1", "range:latest", "7/own:v1"].map(unserved);
         health.unserved = vec![(foreign, 41), (shared.clone(), 9), (expiring.clone(), 0)];
         let circuit = CircuitId::stored("range:latest").unwrap();
-        let own = Queue { circuit, tasks: 3, since: NOW, waiting_for: shared.clone() };
+        let own = Queue {
+            tenant: TenantId(7),
+            circuit,
+            tasks: 3,
+            since: NOW,
+            waiting_for: shared.clone(),
+        };
         hide_other_tenants(&viewer(false), &mut health, &[own]);
         assert_eq!(health.unserved, [(shared, 3), (expiring, 0)]);
     }

@@ -1,4 +1,4 @@
-//! The tasks of a tenant that ended within a time range, and how far back they are complete.
+//! The tasks that ended within a time range, and how far back they are complete.
 
 use super::plot::TimeAxis;
 use super::time_range::TimeRange;
@@ -21,6 +21,7 @@ static READERS: LazyLock<KeyedMutex<TenantId>> = LazyLock::new(KeyedMutex::defau
 #[derive(Clone, Debug)]
 pub(super) struct Ending {
     pub(super) at: UnixMillis,
+    pub(super) tenant: TenantId,
     pub(super) circuit: CircuitId,
     pub(super) end: End,
 }
@@ -48,13 +49,13 @@ pub(super) struct History {
 }
 
 impl History {
-    /// Keep the guard for as long as the history.
+    /// Without a tenant, it reads the tasks of all. Keep the guard for as long as the history.
     pub(super) async fn read(
         state: &AppState,
-        tenant: TenantId,
+        tenant: Option<TenantId>,
         range: TimeRange,
     ) -> Result<(Self, KeyedGuard), Problem> {
-        let guard = READERS.lock(tenant).await;
+        let guard = READERS.lock(tenant.unwrap_or(TenantId::DEFAULT)).await;
         let period = Duration::from_millis(range.length_ms);
         let activity = state.tasks.activity(tenant, period, ending).await?;
         let deleted = state.tasks.deleted_until(tenant).await?;
@@ -105,7 +106,7 @@ fn ending(task: &Task) -> Ending {
         TaskState::Failed { reason, .. } => End::Failed(cause(reason, &task.attempts)),
         _ => End::Cancelled,
     };
-    Ending { at, circuit: task.circuit.clone(), end }
+    Ending { at, tenant: task.tenant, circuit: task.circuit.clone(), end }
 }
 
 /// The kind of a failure. If all attempts failed, that of the latest.
@@ -134,7 +135,8 @@ pub(super) mod tests {
 
     pub(in crate::dashboard) fn proof(circuit: &str, age_ms: u64, proving_ms: u64) -> Ending {
         let end = End::Proved(Times([7, 0, proving_ms]));
-        Ending { at: UnixMillis(NOW.0 - age_ms), circuit: CircuitId::stored(circuit).unwrap(), end }
+        let circuit = CircuitId::stored(circuit).unwrap();
+        Ending { at: UnixMillis(NOW.0 - age_ms), tenant: circuit.tenant(), circuit, end }
     }
 
     /// The whole last hour of a tenant without open tasks.
@@ -146,6 +148,7 @@ pub(super) mod tests {
             queues: Vec::new(),
             usage: Usage::default(),
             queue_ends_in_ms: None,
+            tenants: Vec::new(),
         };
         History::new(TimeRange::DEFAULT, activity, None)
     }

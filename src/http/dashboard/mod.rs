@@ -12,6 +12,7 @@
 //!
 //! Every coordinator serves these pages. The gateway forwards them to the leader, which knows most.
 
+mod audit_page;
 mod circuit_forms;
 mod circuit_names;
 mod circuit_pages;
@@ -26,12 +27,14 @@ mod search;
 mod steps;
 mod task_list;
 mod task_page;
+mod tenants;
 mod time_range;
 mod timeline;
 mod times;
 mod usage_page;
 mod words;
 
+pub(super) use audit_page::list as audit;
 pub(super) use circuit_pages::{file as circuit_file, list as circuits, one as circuit};
 pub(super) use login::{log_in, log_out, login, refusal};
 pub(super) use task_list::list as tasks;
@@ -134,6 +137,7 @@ enum Section {
     Tasks,
     Circuits,
     Usage,
+    Audit,
 }
 
 /// The links at the top of a page.
@@ -150,6 +154,9 @@ fn page(title: &str, here: Section, viewer: &Viewer, main: Markup) -> HttpRespon
         nav aria-label="Pages" {
             @for (section, path, name) in SECTIONS {
                 a href=(path) aria-current=[(section == here).then_some("page")] { (name) }
+            }
+            @if viewer.may(KeyRole::Admin) {
+                a href="/audit" aria-current=[(here == Section::Audit).then_some("page")] { "Audit" }
             }
         }
         .who {
@@ -301,6 +308,8 @@ mod tests {
         for source in [
             include_str!("mod.rs"),
             include_str!("overview.rs"),
+            include_str!("audit_page.rs"),
+            include_str!("tenants.rs"),
             include_str!("task_list.rs"),
             include_str!("task_page.rs"),
             include_str!("login.rs"),

@@ -4,6 +4,7 @@
 use super::circuit_names::{CircuitNames, first_step, is_own};
 use super::headline::{self, Health, needs_help};
 use super::history::History;
+use super::tenants::{self, tasks_link};
 use super::time_range::TimeRange;
 use super::words::{ago, count, duration, failure_text, number, sentence};
 use super::{Viewer, coordinators, times};
@@ -15,7 +16,9 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use zkpnet_actors::coordinator::tasks::{ArchiveView, HealthView, WorkerView};
-use zkpnet_ledger::{CircuitId, FleetMember, Queue, UnixMillis, WaitingFor, WorkerState};
+use zkpnet_ledger::{
+    CircuitId, FleetMember, Ledger, Queue, TenantId, UnixMillis, WaitingFor, WorkerState,
+};
 
 /// How many workers are shown, and how many keys of each.
 const WORKERS_MAX: usize = 40;
@@ -35,7 +38,9 @@ pub(super) async fn main(
     state: &AppState,
     range: TimeRange,
 ) -> Result<Markup, Problem> {
-    let (history, _guard) = History::read(state, viewer.caller.tenant, range).await?;
+    let sees_all = viewer.caller.is_operator && state.raft.with_ledger(Ledger::has_other_tenants);
+    let tenant = (!sees_all).then_some(viewer.caller.tenant);
+    let (history, _guard) = History::read(state, tenant, range).await?;
     let health = Health::read(viewer, state, &history).await?;
     let (mut workers, mut last) = (html! {}, html! {});
     if viewer.sees_cluster() {
@@ -57,6 +62,7 @@ pub(super) async fn main(
     Ok(html! {
         (headline::section(viewer, &history, &health))
         .pair #now { (waiting(&history, are_all_paused(&health.view))) (failures(&history)) }
+        (tenants::section(&history))
         (workers)
         (times::throughput(&history))
         section #circuits {
@@ -83,7 +89,9 @@ fn waiting(history: &History, are_all_paused: bool) -> Markup {
         };
         html! {
             span.count { (number(queue.tasks)) }
-            span.grow.bad[is_bad] { (reason) br; (tasks_link("pending", &queue.circuit)) }
+            span.grow.bad[is_bad] {
+                (reason) br; (tasks_link(history, queue.tenant, "pending", &queue.circuit))
+            }
             span.aside { "first one " (ago(activity.now, queue.since)) }
         }
     };
@@ -98,7 +106,7 @@ fn waiting(history: &History, are_all_paused: bool) -> Markup {
         section {
             .head {
                 h2 { "Waiting now" }
-                @if all > 0 { a href="/tasks?status=pending" { (count(all, "task")) } }
+                @if all > 0 { a href=(all_tasks(history, "pending")) { (count(all, "task")) } }
             }
             ul.rows {
                 @for queue in queues.iter().take(ROWS_MAX) { li { (row(queue)) } }
@@ -112,27 +120,31 @@ fn waiting(history: &History, are_all_paused: bool) -> Markup {
 
 /// The failures by circuit and cause. Users' circuits come first, then the most frequent.
 fn failures(history: &History) -> Markup {
-    let mut causes: BTreeMap<(&CircuitId, &str), (u64, UnixMillis)> = BTreeMap::new();
+    let mut causes: BTreeMap<(&CircuitId, TenantId, &str), (u64, UnixMillis)> = BTreeMap::new();
     for (ending, cause) in history.failures() {
-        let (failures, latest) = causes.entry((&ending.circuit, cause)).or_default();
+        let (failures, latest) = causes.entry((&ending.circuit, ending.tenant, cause)).or_default();
         *failures += 1;
         *latest = ending.at.max(*latest);
     }
     let all: u64 = causes.values().map(|(failures, _)| failures).sum();
     let mut causes: Vec<_> = causes.into_iter().collect();
-    causes.sort_by_cached_key(|((circuit, _), (count, _))| (!is_own(circuit), Reverse(*count)));
+    causes.sort_by_cached_key(|((circuit, ..), (count, _))| (!is_own(circuit), Reverse(*count)));
     let hidden = causes.iter().skip(ROWS_MAX).map(|(_, (failures, _))| failures).sum();
+    causes.truncate(ROWS_MAX);
     html! {
         section {
             .head {
                 h2 { "Failures in the last " (history.range.words) }
-                @if all > 0 { a href="/tasks?status=failed" { (count(all, "task")) } }
+                @if all > 0 { a href=(all_tasks(history, "failed")) { (count(all, "task")) } }
             }
             ul.rows {
-                @for ((circuit, cause), (failures, latest)) in causes.into_iter().take(ROWS_MAX) {
+                @for ((circuit, tenant, cause), (failures, latest)) in causes {
                     li {
                         span.count.bad { (number(failures)) }
-                        span.grow { (failure_text(cause)) br; (tasks_link("failed", circuit)) }
+                        span.grow {
+                            (failure_text(cause)) br;
+                            (tasks_link(history, tenant, "failed", circuit))
+                        }
                         span.aside { (ago(history.activity.now, latest)) }
                     }
                 }
@@ -143,9 +155,12 @@ fn failures(history: &History) -> Markup {
     }
 }
 
-fn tasks_link(status: &str, circuit: &CircuitId) -> Markup {
-    let name = circuit.name();
-    html! { a.quiet href={ "/tasks?status=" (status) "&circuit=" (name) } { (name) } }
+/// A list has the tasks of one tenant. So a total of all tenants leads to their rows.
+fn all_tasks(history: &History, status: &str) -> String {
+    match history.activity.tenants.is_empty() {
+        true => format!("/tasks?status={status}"),
+        false => "#tenants".to_owned(),
+    }
 }
 
 /// A row for the tasks that have no row of their own.
@@ -303,7 +318,13 @@ mod tests {
         let mut history = hour_with(names.iter().map(failed).collect());
         let queue = |name: &String| {
             let circuit = CircuitId::new(name).unwrap();
-            Queue { circuit, tasks: 1, since: NOW, waiting_for: WaitingFor::FreeWorker }
+            Queue {
+                tenant: TenantId::DEFAULT,
+                circuit,
+                tasks: 1,
+                since: NOW,
+                waiting_for: WaitingFor::FreeWorker,
+            }
         };
         history.activity.queues = names.iter().rev().map(queue).collect();
         history.activity.usage.open_tasks = 1_001;

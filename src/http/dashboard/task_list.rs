@@ -10,6 +10,7 @@ use crate::api::tasks::cursor::{decode, encode};
 use crate::api::tasks::document::failure;
 use crate::api::tasks::scan::{parse_short_id, short_id};
 use crate::api::tasks::task_id;
+use crate::oversight::Scope;
 use crate::problem::Problem;
 use crate::request::Query;
 use crate::state::AppState;
@@ -19,7 +20,9 @@ use maud::{Markup, html};
 use zkpnet_actors::coordinator::raft_node::Consistency;
 use zkpnet_actors::coordinator::tasks::{GetTask, ListTasks, TaskError, TaskList};
 use zkpnet_config::parse_duration;
-use zkpnet_ledger::{CircuitId, KeyRole, Task, TaskFilter, TaskId, TaskStatus, UnixMillis};
+use zkpnet_ledger::{
+    CircuitId, KeyRole, Ledger, Task, TaskFilter, TaskId, TaskStatus, TenantId, UnixMillis,
+};
 
 /// Tasks on a page of the list.
 const PAGE_TASKS: u16 = 50;
@@ -34,6 +37,8 @@ const PERIODS: [(&str, &str); 4] = [
 /// What the list was asked for, as it is in the address.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct ListQuery {
+    /// Another tenant than the viewer's.
+    tenant: String,
     status: String,
     circuit: String,
     within: String,
@@ -47,6 +52,7 @@ impl ListQuery {
     /// The address of the list, with a cursor if it is not the first page.
     fn address(&self, cursor: &str) -> String {
         let fields = [
+            ("tenant", self.tenant.as_str()),
             ("status", self.status.as_str()),
             ("circuit", self.circuit.as_str()),
             ("within", self.within.as_str()),
@@ -85,35 +91,35 @@ pub(crate) async fn list(
     caller: Caller,
     state: web::Data<AppState>,
 ) -> Result<HttpResponse, Problem> {
-    let known_fields = ["status", "circuit", "within", "since", "find", "cursor"];
+    let known_fields = ["tenant", "status", "circuit", "within", "since", "find", "cursor"];
     let mut query = Query::of(&request, &known_fields)?;
     let mut field = |name: &str| query.take(name).unwrap_or_default().trim().to_owned();
+    let named = Some(field("tenant")).filter(|name| !name.is_empty());
+    let scope = Scope::of_list(&request, &state, caller, named.as_deref()).await?;
     let mut wanted = ListQuery {
+        tenant: scope.foreign_name().unwrap_or_default(),
         status: field("status"),
         circuit: field("circuit"),
         within: field("within"),
         since: field("since"),
         find: field("find"),
     };
-    let (tenant, consistency) = (caller.tenant, Consistency::Linearizable);
-    if let Ok(task) = task_id(&wanted.find) {
-        match state.tasks.get(GetTask { tenant, task, consistency }).await {
-            // A label or a summary can be a UUID, too.
-            Err(TaskError::UnknownTask(_)) => {}
-            _ => return Ok(to_task(task)),
-        }
+    if let Some(task) = task_with_id(&state, caller, &wanted.find).await {
+        return Ok(to_task(task));
     }
+    let (reader, consistency) = (scope.reader, Consistency::Linearizable);
     let now = state.raft.now();
     let viewer = Viewer::new(caller, &state);
-    let circuits = CircuitNames::read(&state, caller.tenant);
+    let circuits = CircuitNames::read(&state, reader.tenant);
     // The form has the names with their tags.
-    if let Ok(circuit) = caller.circuit(&wanted.circuit) {
+    if let Ok(circuit) = reader.circuit(&wanted.circuit) {
         wanted.circuit = circuit.name().to_owned();
     }
-    let filter = wanted.filter(&caller, now)?;
+    let filter = wanted.filter(&reader, now)?;
     let cursor = Some(field("cursor")).filter(|cursor| !cursor.is_empty());
     let before = cursor.map(|cursor| decode(&cursor, &filter)).transpose();
     let before = before.map_err(|error| Problem::field("cursor", error.to_string()))?;
+    let tenant = reader.tenant;
     let list = ListTasks { tenant, filter: filter.clone(), before, limit: PAGE_TASKS, consistency };
     let found = search(&state, list, &wanted.find).await?;
     if let [task] = found.tasks.as_slice()
@@ -121,14 +127,16 @@ pub(crate) async fn list(
     {
         return Ok(to_task(task.id));
     }
-    let filters = filters(&wanted, &circuits);
+    let filters = filters(&wanted, &circuits, &tenant_choice(&state, caller, reader.tenant));
+    let can_change = reader.role >= KeyRole::Prove;
     let has_none = wanted == ListQuery::default() && before.is_none() && found.tasks.is_empty();
-    let tasks = if has_none { first_task(&circuits, &viewer) } else { table(now, &found, &viewer) };
+    let tasks =
+        if has_none { first_task(&circuits, &viewer) } else { table(now, &found, can_change) };
     wanted.since = filter.since.map(|since| since.0.to_string()).unwrap_or_default();
     let main = html! {
         (filters)
         section #tasks { (tasks) }
-        @if viewer.may(KeyRole::Prove) { (chosen()) }
+        @if can_change { (chosen()) }
         nav.pages aria-label="Pages of the list" {
             @if let Some(before) = found.next_before {
                 a href=(wanted.address(&encode(before, &filter))) { "Older tasks" }
@@ -136,6 +144,29 @@ pub(crate) async fn list(
         }
     };
     Ok(page("Tasks", Section::Tasks, &viewer, main))
+}
+
+/// The task, if the text is its id. A label or a summary can be a UUID, too.
+async fn task_with_id(state: &AppState, caller: Caller, text: &str) -> Option<TaskId> {
+    let task = task_id(text).ok()?;
+    let consistency = Consistency::Linearizable;
+    if caller.is_operator && matches!(state.tasks.owner_of(task, consistency).await, Ok(Some(_))) {
+        return Some(task);
+    }
+    let found = state.tasks.get(GetTask { tenant: caller.tenant, task, consistency }).await;
+    (!matches!(found, Err(TaskError::UnknownTask(_)))).then_some(task)
+}
+
+/// Lets an operator choose whose tasks the list has.
+fn tenant_choice(state: &AppState, caller: Caller, shown: TenantId) -> Markup {
+    let all = caller.is_operator.then(|| state.raft.with_ledger(Ledger::all_tenants));
+    html! {
+        @if let Some(all) = all.filter(|all| all.len() > 1) {
+            select name="tenant" aria-label="Tenant" { @for tenant in &all {
+                option value=(tenant.name) selected[tenant.id == shown] { (tenant.name) }
+            } }
+        }
+    }
 }
 
 /// What a tenant without tasks can do.
@@ -156,11 +187,12 @@ fn to_task(task: TaskId) -> HttpResponse {
 
 /// The title, a form that sends what it asks for as a part of the address, and links for each
 /// status.
-fn filters(wanted: &ListQuery, circuits: &CircuitNames) -> Markup {
+fn filters(wanted: &ListQuery, circuits: &CircuitNames, tenant_choice: &Markup) -> Markup {
     let circuit = |name: &str| {
         html! { option value=(name) selected[name == wanted.circuit] { (name) } }
     };
-    let groups = [("Your circuits", &circuits.own), ("Built-in circuits", &circuits.built_in)];
+    let own = if wanted.tenant.is_empty() { "Your circuits" } else { "Its circuits" };
+    let groups = [(own, &circuits.own), ("Built-in circuits", &circuits.built_in)];
     // A removed circuit may still have tasks.
     let mut known = circuits.own.iter().chain(&circuits.built_in);
     let is_removed = !wanted.circuit.is_empty() && !known.any(|id| id.name() == wanted.circuit);
@@ -171,12 +203,13 @@ fn filters(wanted: &ListQuery, circuits: &CircuitNames) -> Markup {
         html! { a href=(target.address("")) aria-current=[current] { (sentence(word)) } }
     };
     html! {
-        .title { h1 { "Tasks" } }
+        .title { h1 { "Tasks" @if !wanted.tenant.is_empty() { " of " (wanted.tenant) } } }
         .filter {
             form role="search" action="/tasks" {
                 input type="hidden" name="status" value=(wanted.status);
                 input type="search" name="find" value=(wanted.find) aria-label="Find"
                     placeholder="Id, label, circuit, worker or error";
+                (tenant_choice)
                 select name="circuit" aria-label="Circuit" {
                     option value="" { "All circuits" }
                     @if is_removed { (circuit(&wanted.circuit)) }
@@ -211,7 +244,7 @@ fn chosen() -> Markup {
     }
 }
 
-fn table(now: UnixMillis, found: &TaskList, viewer: &Viewer) -> Markup {
+fn table(now: UnixMillis, found: &TaskList, can_change: bool) -> Markup {
     if found.tasks.is_empty() {
         let more = found.next_before.map(|_| " There may be one among the older tasks.");
         return html! { p.empty { "No such task." (more.unwrap_or_default()) } };
@@ -221,8 +254,7 @@ fn table(now: UnixMillis, found: &TaskList, viewer: &Viewer) -> Markup {
         TaskStatus::Failed => Some("retry"),
         status => status.is_open().then_some("cancel"),
     };
-    let can_choose =
-        viewer.may(KeyRole::Prove) && found.tasks.iter().any(|task| action(task).is_some());
+    let can_choose = can_change && found.tasks.iter().any(|task| action(task).is_some());
     let head = html! {
         @if can_choose { th.needs-js { input #all type="checkbox" aria-label="Select all"; } }
         th { "Status" } th { "Task" } th.wide { "Circuit" } th { "Submitted" }
@@ -240,7 +272,7 @@ fn table(now: UnixMillis, found: &TaskList, viewer: &Viewer) -> Markup {
                 } }
             }
             td { span.status.(status.as_str()) { (status_word(status)) } (troubles(task)) }
-            td { a.name href={ "/tasks/" (task.id) } { (name) } }
+            td { a.name href={ "/tasks/" (task.id) } { (name) } (marks(task, &name)) }
             td.wide { (task.circuit.name()) }
             td.quiet { (ago(now, task.created_at)) }
             @for ms in timeline.times().0 {
@@ -263,6 +295,17 @@ pub(super) fn name(task: &Task) -> String {
     let label = || label.map(|(name, value)| format!("{name} {value}"));
     let summary = task.summary.as_ref().filter(|summary| !summary.trim().is_empty());
     summary.map(ToString::to_string).or_else(label).unwrap_or_else(|| short_id(task.id))
+}
+
+/// What tells a task from others with the same name: its other labels, and its short id.
+fn marks(task: &Task, name: &str) -> Markup {
+    let labels = task.labels.iter().map(|(name, value)| format!("{name} {value}"));
+    let labels: Vec<String> = labels.filter(|label| label != name).collect();
+    let id = short_id(task.id);
+    html! {
+        @if !labels.is_empty() { span.more.labels { (labels.join(", ")) } }
+        @if id != name { span.more { code { (id) } } }
+    }
 }
 
 /// The attempts of a task that has failed, or whose attempts have.

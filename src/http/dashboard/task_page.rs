@@ -9,6 +9,7 @@ use crate::api::formats::{DevKey, contract, is_dev};
 use crate::api::proofs::{FinishedProof, key_of_task};
 use crate::api::tasks::document::{cpu_ms, failure, input_names, named_inputs, waiting_for_text};
 use crate::api::tasks::task_id;
+use crate::oversight::Scope;
 use crate::problem::{Problem, ProblemCode};
 use crate::request::rfc3339;
 use crate::state::AppState;
@@ -21,15 +22,15 @@ use zkpnet_export::{evm, snarkjs};
 use zkpnet_ledger::{KeyRole, Outlook, Task, TaskState, TaskStatus, UnixMillis};
 
 pub(crate) async fn one(
+    request: HttpRequest,
     path: web::Path<String>,
     caller: Caller,
     state: web::Data<AppState>,
 ) -> Result<HttpResponse, Problem> {
-    let get = GetTask {
-        tenant: caller.tenant,
-        task: task_id(&path)?,
-        consistency: Consistency::Linearizable,
-    };
+    let task = task_id(&path)?;
+    let consistency = Consistency::Linearizable;
+    let scope = Scope::of_task(&request, &state, caller, task, consistency).await?;
+    let get = GetTask { tenant: scope.reader.tenant, task, consistency };
     let view = state.tasks.get(get).await?;
     let outlook = match view.task.is_open() {
         true => state.tasks.explain(get).await?.1,
@@ -42,19 +43,19 @@ pub(crate) async fn one(
     let has_contract =
         key_of_task(&state, &view.task).ok().flatten().is_some_and(|key| !is_dev(&key));
     let main = html! {
-        (head(&view, &outlook, now, &viewer))
+        (head(&view, &outlook, now, &scope))
         p.said #said role="status" data-keep {}
         (course(&view.task, now))
         (steps::section(&view.task))
         @if !signals.is_empty() { (public_signals(&signals)) }
-        (proof(&view, &signals, has_contract))
+        @if scope.foreign.is_none() { (proof(&view, &signals, has_contract)) }
         (details(&view))
     };
     Ok(page(&name(&view.task), Section::Tasks, &viewer, main))
 }
 
 /// What has become of the task, and what can be done with it.
-fn head(view: &TaskView, outlook: &Outlook, now: UnixMillis, viewer: &Viewer) -> Markup {
+fn head(view: &TaskView, outlook: &Outlook, now: UnixMillis, scope: &Scope) -> Markup {
     let task = &view.task;
     let took = exact_duration(Timeline::from_task(task, now).total_ms);
     let (title, why) = match &task.state {
@@ -76,9 +77,9 @@ fn head(view: &TaskView, outlook: &Outlook, now: UnixMillis, viewer: &Viewer) ->
     let button = |class: &str, action: &str, text: &str| {
         html! { button.(class) data-do=(action) data-task=(task.id) { (text) } }
     };
-    let can_change = viewer.may(KeyRole::Prove);
+    let can_change = scope.reader.role >= KeyRole::Prove;
     let button = match task.status() {
-        TaskStatus::Completed => button("main", "verify", "Verify here"),
+        TaskStatus::Completed if scope.foreign.is_none() => button("main", "verify", "Verify here"),
         TaskStatus::Failed if can_change => button("", "retry", "Submit again"),
         status if status.is_open() && can_change => button("danger", "cancel", "Cancel"),
         _ => html! {},
@@ -91,7 +92,12 @@ fn head(view: &TaskView, outlook: &Outlook, now: UnixMillis, viewer: &Viewer) ->
                 p { (ahead.unwrap_or_default()) (soon.unwrap_or_default()) }
                 p {
                     (name(task)) ", "
-                    a href={ "/circuits/" (task.circuit.name()) } { (task.circuit.name()) }
+                    @if let Some(tenant) = &scope.foreign {
+                        (task.circuit.name()) " of the tenant "
+                        a href={ "/tasks?tenant=" (tenant) } { (tenant) }
+                    } @else {
+                        a href={ "/circuits/" (task.circuit.name()) } { (task.circuit.name()) }
+                    }
                     ", submitted " (ago(now, task.created_at))
                 }
             }

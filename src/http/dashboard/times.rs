@@ -6,12 +6,13 @@
 use super::circuit_names::is_own;
 use super::history::{Gap, History};
 use super::plot::Spread;
+use super::tenants::tasks_link;
 use super::timeline::{Part, Times};
 use super::words::{count, duration, number};
 use maud::{Markup, html};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
-use zkpnet_ledger::{CircuitId, UnixMillis};
+use zkpnet_ledger::{CircuitId, TenantId, UnixMillis};
 
 /// How many circuits the overview has in its table, and how many of them get charts.
 const ROWS_MAX: usize = 12;
@@ -137,6 +138,10 @@ pub(super) fn circuit_table(history: &History, own: &[CircuitId]) -> Markup {
 }
 
 fn link(history: &History, id: &CircuitId) -> Markup {
+    // An operator has no page for the circuit of another tenant.
+    if id.tenant() != TenantId::DEFAULT && !history.activity.tenants.is_empty() {
+        return tasks_link(history, id.tenant(), "", id);
+    }
     html! { a.name href={ "/circuits/" (id.name()) (history.range.query()) } { (id.name()) } }
 }
 

@@ -4,18 +4,8 @@ use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 use zkpnet_ledger::UnixMillis;
 
-/// Formats a time like `2026-01-02T03:04:05.678Z`. RFC 3339 cannot express times after the year
-/// 9999, so these become its last millisecond.
 pub(crate) fn rfc3339(at: UnixMillis) -> String {
-    let Ok(time) = OffsetDateTime::from_unix_timestamp_nanos(i128::from(at.0) * 1_000_000) else {
-        return "9999-12-31T23:59:59.999Z".to_owned();
-    };
-    let (year, month, day) = time.to_calendar_date();
-    let (hour, minute, second, millisecond) = time.to_hms_milli();
-    format!(
-        "{year:04}-{:02}-{day:02}T{hour:02}:{minute:02}:{second:02}.{millisecond:03}Z",
-        u8::from(month)
-    )
+    zkpnet_base::common::rfc3339(at.0)
 }
 
 /// Parses an RFC 3339 time with any offset.

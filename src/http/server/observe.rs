@@ -40,8 +40,10 @@ use std::panic::AssertUnwindSafe;
 use std::time::{Duration, Instant};
 use tracing::field::display;
 use zkpnet_actors::coordinator::accounts::RateLimit;
+use zkpnet_actors::coordinator::raft_node::on_behalf_of;
 use zkpnet_actors::runtime::wipe_soon;
 use zkpnet_base::telemetry::trace::{Attribute, Span, SpanKind};
+use zkpnet_ledger::Author;
 
 /// The header in which a gateway names its cluster.
 pub const CLUSTER_HEADER: &str = "x-cluster-id";
@@ -72,8 +74,12 @@ pub(super) async fn observe<B: MessageBody + 'static>(
             seen.subject = request.extensions().get::<Subject>().cloned();
             let state = request.app_data::<web::Data<AppState>>().cloned();
             let is_read = access::is_read(&seen.method, &seen.route);
-            let answer =
-                Serving::attend(connection.as_ref(), is_read, seen.answer(request, next)).await;
+            let author = state.as_ref().and_then(|state| seen.author(&request, state));
+            if let Some(author) = &author {
+                request.extensions_mut().insert(author.clone());
+            }
+            let answer = on_behalf_of(author, seen.answer(request, next));
+            let answer = Serving::attend(connection.as_ref(), is_read, answer).await;
             let Some(answer) = answer else { return Err(seen.abandoned()) };
             match (state, caller) {
                 (Some(state), Some(caller)) if is_read => {
@@ -357,7 +363,15 @@ impl Seen {
         }
     }
 
-    /// Logs what administrators change, and with which key.
+    fn author(&self, request: &ServiceRequest, state: &AppState) -> Option<Author> {
+        let sender = self.caller?;
+        let caller = sender.id(request.request(), state);
+        let request_id = self.context.request_id.as_str().into();
+        Some(Author { caller, tenant: sender.tenant, request_id })
+    }
+
+    /// Logs an administrator's request, also a refused one. The lines about its changes come from
+    /// the audit record, and have the same request id.
     fn audit(&self, status: u16) {
         let Some(caller) = self.caller.filter(|_| is_administrative(&self.method, &self.route))
         else {

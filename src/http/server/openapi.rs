@@ -72,6 +72,7 @@ use utoipa::{Modify, OpenApi};
         iden3::verify,
         tenants::usage,
         usage::totals,
+        crate::api::audit::list,
         keys::list,
         keys::create,
         keys::revoke,

@@ -6,9 +6,9 @@
 use super::openapi::{first_page, openapi};
 use crate::access::INPUT_PATH;
 use crate::api::{
-    backup, batch, circuits, cluster, events, files, health, iden3, input, key_check, keys, merkle,
-    preparation, proofs, prove, replace_key, sindri, tasks, tenants, uploads, usage, user_circuits,
-    verify, versions, webhooks, workers,
+    audit, backup, batch, circuits, cluster, events, files, health, iden3, input, key_check, keys,
+    merkle, preparation, proofs, prove, replace_key, sindri, tasks, tenants, uploads, usage,
+    user_circuits, verify, versions, webhooks, workers,
 };
 use crate::dashboard;
 use crate::problem::{Problem, ProblemCode};
@@ -58,6 +58,7 @@ pub(super) fn configure(config: &mut web::ServiceConfig) {
         .service(post("/api/v1/cluster/files/accept-loss", files::accept_loss))
         .service(post("/api/v1/cluster/replace-key", replace_key::replace))
         .service(post("/api/v1/cluster/{action}", cluster::change))
+        .service(get("/api/v1/audit", audit::list))
         .service(get("/api/v1/workers", workers::list))
         .service(get("/health", health::health))
         .service(get("/livez", health::livez))
@@ -115,6 +116,7 @@ fn configure_dashboard(config: &mut web::ServiceConfig) {
                 .route(web::post().to(dashboard::log_in))
                 .default_service(allow("GET, HEAD, POST")),
         )
+        .service(get("/audit", dashboard::audit))
         .service(post("/logout", dashboard::log_out))
         .service(get("/assets/{name}", dashboard::asset));
 }

@@ -57,10 +57,14 @@ numbered! {
     [42] DeleteTask { tenant, task, input },
     [55] RollBack(rollback),
     [43] Report(report),
+    [50] Audited { author, at, command },
+    [51] NoteMember { number, member },
     [250, 1] SetCircuitField(circuit, field),
     [250, 3] LoseInputs { tasks, at },
     [250, 4] AddCircuitKey(key, circuit),
 }
+// For the command within `Audited`. The log holds a `LogCommand`.
+with_serde!(Command);
 
 numbered! {
     BlobCommand:
@@ -88,6 +92,11 @@ impl LogCommand {
     /// The form in which a leader proposes a command while these rules hold.
     #[must_use]
     pub fn new(mut command: Command, rules: RulesVersion) -> Self {
+        if !rules.has_audit_record()
+            && let Command::Audited { command, .. } = command
+        {
+            return Self::new(*command, rules);
+        }
         match &mut command {
             Command::Submit(groups) if !rules.has_one_task_record() => {
                 return Self::Old(OldCommand::from_groups(std::mem::take(groups)));

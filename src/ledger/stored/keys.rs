@@ -47,6 +47,8 @@ pub(super) fn of_record(key: &RecordKey) -> Vec<u8> {
         RecordKey::Blob(key) => (17, of_blob(key)),
         RecordKey::DeletedTenant(id) => (18, id.0.to_be_bytes().into()),
         RecordKey::SignOuts(id) => (19, id.0.to_be_bytes().into()),
+        RecordKey::Audit(number) => (26, number.to_be_bytes().into()),
+        RecordKey::KnownMember(number) => (27, number.to_be_bytes().into()),
         RecordKey::CircuitFields(id) => (21, id.as_str().into()),
         RecordKey::CircuitOfKey(id) => (22, id.0.to_be_bytes().into()),
         RecordKey::Revision(id, number) => (REVISION, numbered(id, *number)),

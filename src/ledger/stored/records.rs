@@ -41,6 +41,8 @@ numbered! {
     [30] Revision(revision),
     [31] VersionName(circuit, after, name),
     [32] WithdrawnKey(place),
+    [26] Audit(entry),
+    [27] KnownMember(number, member),
     [250, 1] CircuitFields(circuit, fields),
     [250, 2] CircuitOfKey(key, circuit),
 }

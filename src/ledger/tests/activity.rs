@@ -16,10 +16,11 @@ fn an_overview_has_the_latest_ends_and_the_queue_of_one_tenant() {
     world.submit_as(other);
 
     let later = world.now.plus(1);
-    let (ended, complete_since) = world.ledger.ended_between(own, since, later);
+    let (ended, complete_since) = world.ledger.ended_between(Some(own), since, later);
     let ended: Vec<TaskId> = ended.into_iter().map(|task| task.id).collect();
     assert_eq!((ended, complete_since), (vec![completed, cancelled], since));
     let queue = Queue {
+        tenant: own,
         circuit: circuit().id,
         tasks: 3,
         since: world.now,
@@ -47,7 +48,8 @@ fn thousands_of_ended_tasks_are_read_in_pieces_without_gaps() {
         .collect();
     let (mut read, mut until) = (Vec::new(), world.now);
     while until > since {
-        let (piece, complete_since) = world.ledger.ended_between(TenantId::DEFAULT, since, until);
+        let (piece, complete_since) =
+            world.ledger.ended_between(Some(TenantId::DEFAULT), since, until);
         assert!(piece.len() <= 1_000 && complete_since < until, "{} tasks", piece.len());
         read.extend(piece.into_iter().map(|task| task.id));
         until = complete_since;

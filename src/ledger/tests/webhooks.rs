@@ -4,7 +4,7 @@ use super::*;
 
 const OPERATORS: TenantId = TenantId::DEFAULT;
 
-fn webhook(number: u64) -> Webhook {
+pub(super) fn webhook(number: u64) -> Webhook {
     Webhook {
         id: WebhookId(number),
         tenant: OPERATORS,

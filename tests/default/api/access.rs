@@ -1,6 +1,8 @@
 //! API keys on a node that requires them: what each key permits, what a tenant learns of the
 //! others, and quotas.
 
+mod oversight;
+
 use crate::api::description::concrete;
 use crate::api::http::Response;
 use crate::api::service::{Service, new_leaf, tree};
@@ -250,7 +252,8 @@ fn pages_need_a_key_too_and_a_browser_without_one_gets_the_login() {
         assert_eq!(answer.status == 401, is_refused, "{path}: {}", answer.text);
         assert!(!is_refused || answer.text.contains(r#"name="key""#), "{path}: {}", answer.text);
         let answer = reader.send("GET", &path, &[browser], b"");
-        assert!([200, 400, 404].contains(&answer.status), "{path}: {}", answer.text);
+        let expected: &[u16] = if path == "/audit" { &[403] } else { &[200, 400, 404] };
+        assert!(expected.contains(&answer.status), "{path}: {}", answer.text);
         let kind = answer.header("content-type").unwrap();
         assert!(kind.starts_with("text/html"), "{path}: {kind}");
     }

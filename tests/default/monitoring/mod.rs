@@ -2,6 +2,7 @@
 //! and the dashboard that use them.
 
 mod alerts;
+mod audit;
 mod callers;
 mod cluster;
 mod collectors;

@@ -326,7 +326,18 @@ impl History {
         }
     }
 
+    /// Administrative commands are audited, as a leader proposes them.
     fn next(&mut self, ledger: &Ledger) -> LogCommand {
+        match self.without_author(ledger) {
+            Current(command) if self.rules > RulesVersion(8) && command.is_audited() => {
+                let command = Box::new(command);
+                Current(Command::Audited { author: None, at: UnixMillis(self.now), command })
+            }
+            other => other,
+        }
+    }
+
+    fn without_author(&mut self, ledger: &Ledger) -> LogCommand {
         if self.rules > RulesVersion(8) && self.below(10) == 0 {
             return Current(self.about_results(ledger));
         }

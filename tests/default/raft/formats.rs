@@ -116,6 +116,14 @@ fn late_report(ledger: &Ledger) -> AttemptReport {
     AttemptReport { task, attempt, worker, end: Reported::Nothing, effort, at: ledger.now() }
 }
 
+fn audited_member() -> Command {
+    let caller = CallerId::Subject("ada".into());
+    let author = Author { caller, tenant: TenantId::DEFAULT, request_id: "request".into() };
+    let member = KnownMember { name: "c1".into(), address: "c1:7000".into(), is_voter: true };
+    let command = Box::new(Command::NoteMember { number: 1, member: Some(Box::new(member)) });
+    Command::Audited { author: Some(Box::new(author)), at: UnixMillis(94), command }
+}
+
 /// The commands of the newest rules, and the records that they leave in a new layout.
 fn unreleased(mut ledger: Ledger) -> String {
     let task = |number| TaskId(uuid::Uuid::from_u128(number));
@@ -158,6 +166,7 @@ fn unreleased(mut ledger: Ledger) -> String {
             "delete task",
             Command::DeleteTask { tenant, task: task(81), input: Some(Digest([93; 32])) },
         ),
+        ("audited member", audited_member()),
     ] {
         text += &line_of(&mut ledger, name, command);
     }

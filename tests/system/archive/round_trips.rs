@@ -49,6 +49,8 @@ fn every_task_comes_back_as_it_was_but_for_its_keys() {
                 let expected = ArchivedTask { task: as_archived(task), proof, place };
                 let found = runtime.block_on(store.task(task.tenant, task.id)).unwrap();
                 prop_assert_eq!(found, Some(expected));
+                let owner = runtime.block_on(store.owner_of(task.id)).unwrap();
+                prop_assert_eq!(owner, Some(task.tenant));
             }
             Ok(())
         })

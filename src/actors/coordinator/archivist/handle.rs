@@ -109,6 +109,14 @@ impl ArchivistHandle {
         }
     }
 
+    /// The tenant of an archived task.
+    pub async fn owner_of(&self, id: TaskId) -> Result<Option<TenantId>, ReadingError> {
+        match &self.store {
+            Some(store) => Ok(store.owner_of(id).await?),
+            None => Ok(None),
+        }
+    }
+
     /// A tenant's archived tasks before a position, newest first.
     pub async fn list(
         &self,

@@ -2,10 +2,11 @@
 
 use super::actor::{Delivered, Join, Work};
 use super::additions::{AddOptions, AddPhase, Job, NewKey, Outcome, Request, Step};
+use super::built_ins::built_in_with;
 use super::inspected::{Inspected, inspect, with_report};
 use super::views::{has_r1cs, needs_check};
 use super::{CircuitError, CircuitService, NewCircuit, UserCircuitView, owner_of};
-use crate::coordinator::raft_node::leading_term;
+use crate::coordinator::raft_node::{current_author, leading_term, on_behalf_of};
 use crate::runtime::{JobError, on_own_threads};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -89,8 +90,12 @@ impl CircuitService {
                 return Ok(Step::Done(view));
             }
             let service = self.acting_for(owner_of(request.id()));
+            // The cluster adds a built-in circuit by itself, for whoever submits the first task.
+            let is_built_in =
+                matches!(&request, Request::Circuit(new, _) if built_in_with(&new.id).is_some());
+            let author = current_author().filter(|_| !is_built_in);
             let work: Work = Box::new(move |request, job| {
-                Box::pin(async move { service.fulfil(&request, &job).await })
+                Box::pin(on_behalf_of(author, async move { service.fulfil(&request, &job).await }))
             });
             let join = Join { request: request.clone(), work };
             let outcome = match self.actor.ask(join, JOIN_LIMIT).await??.wait(wait).await {

@@ -174,6 +174,12 @@ impl RaftNodeHandle {
         change: Administer,
         limit: Duration,
     ) -> Result<Result<NodeId, JoinError>, AskError> {
-        self.address.ask(change, limit).await
+        let _changing = self.member_changes.read().await;
+        let changes_member = !matches!(change, Administer::TransferLeadership { .. });
+        let changed = self.address.ask(change, limit).await?;
+        if let (Ok(member), true) = (&changed, changes_member) {
+            self.record_members(Some(*member)).await;
+        }
+        Ok(changed)
     }
 }

@@ -6,9 +6,13 @@
 //! results and reads are functions of [`RaftNodeHandle`] that call it directly. A caller that gives
 //! up does not withdraw its proposal.
 
+mod audit;
 mod control;
+mod members;
 mod received;
 
+pub(crate) use audit::current_author;
+pub use audit::{audit_text, on_behalf_of};
 pub(super) use control::Administer;
 
 use super::disk_room::DiskRoom;
@@ -172,6 +176,7 @@ pub struct RaftNodeHandle {
     service: RaftService,
     queued: Queued,
     received: received::ReceivedProofs,
+    member_changes: members::MemberChanges,
 }
 
 impl RaftNodeHandle {
@@ -203,7 +208,7 @@ impl RaftNodeHandle {
                 }
                 take(committed.map(|done| Decided { index: done.index, reply: done.reply }));
             });
-            (command, deliver)
+            (self.with_author(command), deliver)
         });
         self.route(commands.collect());
     }
@@ -369,6 +374,7 @@ impl RaftNode {
             service: own_service,
             queued: Queued::default(),
             received: received::ReceivedProofs::default(),
+            member_changes: members::MemberChanges::default(),
         }
     }
 
@@ -488,6 +494,14 @@ impl Handler<Applied> for RaftNode {
     fn handle(&mut self, message: Applied, context: &mut Self::Context) {
         match message.0 {
             AppliedNotice::Applied(applied) => {
+                for event in &applied.events {
+                    // All members apply the entry, and the log needs it once.
+                    if let Event::Audited(entry) = event
+                        && self.service.status().is_leading()
+                    {
+                        audit::log_entry(entry);
+                    }
+                }
                 self.broadcast(applied.index, &Arc::from(applied.events), false)
             }
             AppliedNotice::Gap => {

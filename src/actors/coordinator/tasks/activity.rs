@@ -1,8 +1,8 @@
-//! What the tasks of a tenant do now, and how the latest ones ended, for overviews.
+//! What the tasks of a tenant or of all do now, and how the latest ones ended, for overviews.
 
 use super::{TaskError, TasksHandle};
 use std::time::Duration;
-use zkpnet_ledger::{Queue, Task, TenantId, UnixMillis, Usage};
+use zkpnet_ledger::{Ledger, Queue, Task, Tenant, TenantId, UnixMillis, Usage};
 
 /// About how many ended tasks are read. If there are more, the period is shorter.
 const ENDED_MAX: usize = 50_000;
@@ -18,14 +18,26 @@ pub struct Activity<T> {
     /// The estimated time until the last task in the queue is completed. `None` if no task waits,
     /// or if there is no estimate.
     pub queue_ends_in_ms: Option<u64>,
+    /// Each tenant's part, if this is the activity of all. Otherwise empty.
+    pub tenants: Vec<TenantActivity>,
+}
+
+pub struct TenantActivity {
+    pub tenant: Tenant,
+    pub usage: Usage,
+}
+
+/// This tenant, or else all.
+fn tenants_in(ledger: &Ledger, tenant: Option<TenantId>) -> Vec<Tenant> {
+    tenant.map_or_else(|| ledger.all_tenants(), |tenant| Vec::from_iter(ledger.tenant(tenant)))
 }
 
 impl TasksHandle {
-    /// Reads what a tenant's tasks do. `view` takes what is needed of each ended task, because
-    /// there may be thousands.
+    /// Reads what a tenant's tasks do, or with `None` those of all. `view` takes what is needed of
+    /// each ended task, because there may be thousands.
     pub async fn activity<T>(
         &self,
-        tenant: TenantId,
+        tenant: Option<TenantId>,
         period: Duration,
         view: impl Fn(&Task) -> T,
     ) -> Result<Activity<T>, TaskError> {
@@ -49,7 +61,14 @@ impl TasksHandle {
             tokio::task::yield_now().await;
         }
         self.read(|ledger| {
-            let last = ledger.last_in_queue(tenant);
+            let part = |tenant: Tenant| TenantActivity { usage: ledger.usage(tenant.id), tenant };
+            let parts: Vec<_> = tenants_in(ledger, tenant).into_iter().map(part).collect();
+            let total = |of: fn(&Usage) -> u64| parts.iter().map(|part| of(&part.usage)).sum();
+            let queues_of =
+                |part: &TenantActivity| ledger.queues_of(part.tenant.id, fleet.worker_memory_max);
+            // Tenants take turns, so the longest queue usually ends last.
+            let busiest = parts.iter().max_by_key(|part| part.usage.open_tasks);
+            let last = busiest.and_then(|part| ledger.last_in_queue(part.tenant.id));
             let outlook = last.map(|task| {
                 ledger.outlook(
                     task,
@@ -63,17 +82,29 @@ impl TasksHandle {
                 now,
                 since,
                 ended,
-                queues: ledger.queues_of(tenant, fleet.worker_memory_max),
-                usage: ledger.usage(tenant),
+                queues: parts.iter().flat_map(queues_of).collect(),
+                usage: Usage {
+                    open_tasks: total(|usage| usage.open_tasks),
+                    running: total(|usage| usage.running),
+                    input_bytes: total(|usage| usage.input_bytes),
+                },
                 queue_ends_in_ms: outlook.and_then(|outlook| outlook.ends_in_ms),
+                tenants: if tenant.is_none() { parts } else { Vec::new() },
             }
         })
         .await
     }
 
-    /// The ledger may have deleted tasks of the tenant that ended until this time. `None` if it has
-    /// deleted none.
-    pub async fn deleted_until(&self, tenant: TenantId) -> Result<Option<UnixMillis>, TaskError> {
-        self.read(|ledger| ledger.deleted_until(tenant)).await
+    /// The ledger may have deleted tasks of the tenant, or of any, that ended until this time.
+    /// `None` if it has deleted none.
+    pub async fn deleted_until(
+        &self,
+        tenant: Option<TenantId>,
+    ) -> Result<Option<UnixMillis>, TaskError> {
+        self.read(|ledger| {
+            let tenants = tenants_in(ledger, tenant);
+            tenants.iter().filter_map(|tenant| ledger.deleted_until(tenant.id)).max()
+        })
+        .await
     }
 }

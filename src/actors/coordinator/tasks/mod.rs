@@ -41,7 +41,7 @@ use crate::coordinator::requirements::Requirements;
 use crate::runtime::{
     AskError, CpuPool, Party, RequestLimit, Shares, Supervised, SupervisorHandle,
 };
-pub use activity::Activity;
+pub use activity::{Activity, TenantActivity};
 use actix::{Actor, AsyncContext as _, Context, Handler};
 use callers::Callers;
 pub use callers::{Admitted, Awaited};
@@ -89,11 +89,11 @@ const REQUESTS_MAX: usize = 16_384;
 const SUBMISSIONS_MAX: usize = 512;
 
 /// Wakes the requests that wait for a task, notes which tasks end unserved, and records which
-/// proofs were received.
+/// proofs were received and how the members have changed.
 pub struct Tasks {
     note_demand: Box<dyn Fn(&Committed) + Send>,
     look_for_stalls: Box<dyn Fn() + Send>,
-    record_received: Box<dyn Fn() -> BoxFuture<'static, ()> + Send>,
+    keep_records: Box<dyn Fn() -> BoxFuture<'static, ()> + Send>,
     waiters: Waiters,
 }
 
@@ -155,7 +155,12 @@ impl Tasks {
             let told = watched.clone();
             let recorder = raft.clone();
             Self {
-                record_received: Box::new(move || recorder.clone().record_received().boxed()),
+                keep_records: Box::new(move || {
+                    let members = recorder.clone().keep_members_recorded();
+                    futures_util::future::join(recorder.clone().record_received(), members)
+                        .map(drop)
+                        .boxed()
+                }),
                 note_demand: Box::new(move |entry| {
                     demand::note(&demand, &raft, entry);
                     told.note(entry);
@@ -202,7 +207,7 @@ impl Actor for Tasks {
 
     fn started(&mut self, context: &mut Self::Context) {
         context.run_interval(stalls::LOOK_EVERY, |tasks, _| (tasks.look_for_stalls)());
-        context.spawn(actix::fut::wrap_future((self.record_received)()));
+        context.spawn(actix::fut::wrap_future((self.keep_records)()));
         // The waiters survive a failed predecessor, but the events in its mailbox are lost. So all
         // waiters check their tasks again.
         self.waiters.wake_all();

@@ -22,7 +22,7 @@ use tokio::time::{Instant, timeout_at};
 use zkpnet_archive::{ArchivePlace, ArchivedTask};
 use zkpnet_ledger::{
     ArchiveStatus, BodyKey, Ledger, Outlook, Task, TaskFilter, TaskId, TaskPage, TaskState,
-    TaskStatus, TenantId, UnixMillis,
+    TaskStatus, Tenant, TenantId, UnixMillis,
 };
 use zkpnet_raft::ReadError;
 
@@ -45,6 +45,31 @@ impl TasksHandle {
     pub async fn get(&self, request: GetTask) -> Result<TaskView, TaskError> {
         let GetTask { tenant, task, consistency } = request;
         self.run(REQUEST_LIMIT, self.view(tenant, task, consistency)).await
+    }
+
+    /// The tenant of a task, for an operator. `None` if the task is not known, or its tenant was
+    /// deleted.
+    pub async fn owner_of(
+        &self,
+        task: TaskId,
+        consistency: Consistency,
+    ) -> Result<Option<Tenant>, TaskError> {
+        let raft = &self.parts.raft;
+        let find = |ledger: &Ledger| ledger.task(task).map(|task| task.tenant);
+        let search = async {
+            match raft.query(find, consistency).await.map_err(read_error)?.value {
+                Some(owner) => Ok(Some(owner)),
+                None => {
+                    self.parts.archivist.owner_of(task).await.map_err(|error| unreadable(&error))
+                }
+            }
+        };
+        // A task never changes its tenant, so even a stale copy of the ledger knows it.
+        let owner = match raft.with_ledger(find) {
+            Some(owner) => Some(owner),
+            None => self.run(REQUEST_LIMIT, search).await?,
+        };
+        Ok(raft.with_ledger(|ledger| ledger.tenant(owner?)))
     }
 
     /// Returns a task when it has ended, or after the request's limit.
@@ -484,7 +509,7 @@ mod tests {
         let started = second.woken();
         let tasks = move || Tasks {
             look_for_stalls: Box::new(|| {}),
-            record_received: Box::new(|| Box::pin(async {})),
+            keep_records: Box::new(|| Box::pin(async {})),
             note_demand: Box::new(|_| {}),
             waiters: actors_waiters.clone(),
         };

@@ -4,6 +4,7 @@
 use super::document::{attempt, waiting_for_text};
 use super::task_id;
 use crate::api::call::{ApiResult, Call};
+use crate::oversight::Scope;
 use crate::request::{Query, RequestId, rfc3339};
 use actix_web::HttpResponse;
 use actix_web::web::Path;
@@ -57,6 +58,7 @@ fn explain_response(
         success: true,
         task_id: task.id.to_string(),
         status: task.status().into(),
+        tenant: None,
         circuit: task.circuit.name().to_owned(),
         submitted_at: rfc3339(task.created_at),
         attempts: task.attempts.iter().map(attempt).collect(),
@@ -72,7 +74,8 @@ fn explain_response(
 /// Explain a task
 ///
 /// The answer has everything that happened to the task. For an open task, it also says what the
-/// task waits for, and estimates when it will be proved.
+/// task waits for, and estimates when it will be proved. An operator can ask about the task of any
+/// tenant.
 #[utoipa::path(
     get, path = "/api/v1/tasks/{id}/explain", tag = "tasks", operation_id = "explainTask",
     params(("id" = String, Path, description = "The task's id")),
@@ -84,10 +87,12 @@ fn explain_response(
 )]
 pub(crate) async fn get(call: Call, path: Path<String>) -> ApiResult {
     Query::of(&call.request, &[])?;
-    let (tenant, task) = (call.caller.tenant, task_id(&path)?);
+    let task = task_id(&path)?;
     let consistency = Consistency::Linearizable;
-    let explanation = call.state.tasks.explanation(GetTask { tenant, task, consistency }).await?;
-    Ok(HttpResponse::Ok().json(explain_response(&explanation, call.id)))
+    let scope = Scope::of_task(&call.request, &call.state, call.caller, task, consistency).await?;
+    let get = GetTask { tenant: scope.reader.tenant, task, consistency };
+    let response = explain_response(&call.state.tasks.explanation(get).await?, call.id);
+    Ok(HttpResponse::Ok().json(ExplainResponse { tenant: scope.foreign_name(), ..response }))
 }
 
 #[cfg(test)]

@@ -10,6 +10,7 @@ pub(crate) mod scan;
 pub(crate) mod submission;
 pub(crate) mod wait;
 
+use crate::access::Caller;
 use crate::api::call::{ApiResult, Call};
 use crate::problem::{Problem, ProblemCode};
 use crate::request::{RequestId, read_empty_body, span_of};
@@ -17,7 +18,7 @@ use crate::state::{AppState, Phase};
 use actix_web::http::header::{HeaderMap, HeaderName, HeaderValue, LOCATION};
 use actix_web::http::{Method, StatusCode};
 use actix_web::web::{Path, Payload};
-use actix_web::{HttpRequest, HttpResponse, HttpResponseBuilder};
+use actix_web::{HttpMessage as _, HttpRequest, HttpResponse, HttpResponseBuilder};
 use serde::Serialize;
 use std::borrow::Cow;
 use submission::{MerkleRequest, decode_merkle};
@@ -248,9 +249,12 @@ pub(crate) async fn delete(call: Call, payload: Payload, path: Path<String>) -> 
     Ok(HttpResponse::NoContent().insert_header(commit_index_header(index)).finish())
 }
 
-/// Notes that the response to this request has the task's proof, if there is one.
+/// Notes that the response to this request has the task's proof, if there is one. An operator who
+/// reads it is not the client that waits for it.
 pub(crate) fn note_received(request: &HttpRequest, state: &AppState, view: &TaskView) {
-    if view.proof.is_some() && request.method() != Method::HEAD {
+    let reader = request.extensions().get::<Caller>().map(|caller| caller.tenant);
+    if view.proof.is_some() && reader == Some(view.task.tenant) && request.method() != Method::HEAD
+    {
         state.tasks.note_received(view.task.id);
     }
 }

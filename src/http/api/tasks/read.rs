@@ -8,6 +8,7 @@ use crate::access::Caller;
 use crate::api::call::{ApiResult, Call};
 use crate::api::page::{PAGE_BYTES, Page};
 use crate::api::tasks::document::{as_of_document, list_documents, view_document, with_facts};
+use crate::oversight::Scope;
 use crate::problem::Problem;
 use crate::request::{Query, parse_rfc3339};
 use crate::state::AppState;
@@ -23,7 +24,7 @@ use zkpnet_config::parse_duration;
 use zkpnet_ledger::{Labels, LogIndex, TaskFilter, TaskStatus};
 
 /// Tasks on a page if the request has no `limit`.
-const LIMIT_DEFAULT: u16 = 50;
+pub(crate) const LIMIT_DEFAULT: u16 = 50;
 const LIMIT_MAX: u16 = 500;
 /// How many tasks of a page are read at once. Each can have 64 KiB of signals.
 const STEP_TASKS: u16 = 100;
@@ -31,7 +32,7 @@ const STEP_TASKS: u16 = 100;
 /// Get a task
 ///
 /// The answer includes the proof once the task is completed. It reflects every write that any
-/// coordinator acknowledged before this request.
+/// coordinator acknowledged before this request. An operator can get the task of any tenant.
 #[utoipa::path(
     get, path = "/api/v1/tasks/{id}", tag = "tasks", operation_id = "getTask",
     params(
@@ -56,22 +57,23 @@ pub(crate) async fn get(call: Call, path: Path<String>) -> ApiResult {
     let mut query = Query::of(&call.request, &["wait", "consistency"])?;
     let wait = query.take_as("wait", parse_duration)?.filter(|wait| !wait.is_zero());
     let consistency = query.take_as("consistency", parse_consistency)?.unwrap_or_default();
+    if wait.is_some() && consistency == Consistency::Stale {
+        return Err(Problem::field("consistency", "stale does not go with `wait`"));
+    }
+    let scope = Scope::of_task(&call.request, &call.state, call.caller, task, consistency).await?;
+    let tenant = scope.reader.tenant;
     let view = match wait {
-        Some(_) if consistency == Consistency::Stale => {
-            return Err(Problem::field("consistency", "stale does not go with `wait`"));
-        }
         Some(wait) => {
             let limit = wait.min(call.limits.wait_max);
-            wait_for(&call.state, AwaitTask { tenant: call.caller.tenant, task, limit }).await?
+            wait_for(&call.state, AwaitTask { tenant, task, limit }).await?
         }
-        None => {
-            call.state.tasks.get(GetTask { tenant: call.caller.tenant, task, consistency }).await?
-        }
+        None => call.state.tasks.get(GetTask { tenant, task, consistency }).await?,
     };
     let as_of = (consistency == Consistency::Stale).then(|| as_of_document(&view.as_of));
     let circuits = &call.state.circuits;
     let task = view_document(&view, &input_names(circuits, &view.task), as_of, call.id.0);
-    let task = with_facts(task, circuits, &view.task);
+    let task =
+        TaskDocument { tenant: scope.foreign_name(), ..with_facts(task, circuits, &view.task) };
     super::note_received(&call.request, &call.state, &view);
     Ok(HttpResponse::Ok().json(task))
 }
@@ -102,6 +104,9 @@ pub fn requested_wait(query: &str) -> Option<Duration> {
 #[utoipa::path(
     get, path = "/api/v1/tasks", tag = "tasks", operation_id = "listTasks",
     params(
+        ("tenant" = Option<String>, Query,
+            description = "A tenant's name; that of the request's own key when absent. Only \
+                           operators can list the tasks of other tenants"),
         ("status" = Option<StatusName>, Query, description = "Only tasks that have this status"),
         ("circuit" = Option<String>, Query, description = "A circuit's name"),
         ("since" = Option<String>, Query,
@@ -125,11 +130,14 @@ pub fn requested_wait(query: &str) -> Option<Duration> {
     ),
     responses(
         (status = 200, description = "A page", body = TaskListResponse),
-        (status = 400, description = "A parameter is wrong")
+        (status = 400, description = "A parameter is wrong"),
+        (status = 404, description = "There is no such tenant")
     )
 )]
 pub(crate) async fn list(call: Call) -> ApiResult {
-    let (list, short) = list_request(&call.request, &call.caller)?;
+    let tenant = Query::of(&call.request, &["*"])?.take("tenant");
+    let scope = Scope::of_list(&call.request, &call.state, call.caller, tenant.as_deref()).await?;
+    let (list, short) = list_request(&call.request, &scope.reader)?;
     let filter = list.filter.clone();
     let (tasks, next, as_of) = match short {
         None => read_page(&call.state, list).await?,
@@ -183,6 +191,7 @@ fn list_request(
     caller: &Caller,
 ) -> Result<(ListTasks, Option<String>), Problem> {
     let known = [
+        "tenant",
         "status",
         "circuit",
         "since",
@@ -235,7 +244,7 @@ fn parse_status(text: &str) -> Result<TaskStatus, String> {
     })
 }
 
-fn parse_limit(text: &str) -> Result<u16, String> {
+pub(crate) fn parse_limit(text: &str) -> Result<u16, String> {
     let limit = text.parse().ok().filter(|limit| (1..=LIMIT_MAX).contains(limit));
     limit.ok_or_else(|| format!("must be a whole number from 1 to {LIMIT_MAX}"))
 }
