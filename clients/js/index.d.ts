@@ -163,6 +163,16 @@ export interface SnarkjsResult {
   publicSignals: string[];
 }
 
+/** A proof for another program, without its key. The fields are those of `ExportAnswer`. */
+export interface ExportedProof {
+  proof: any;
+  public_signals: any;
+  calldata?: string;
+  abi?: any;
+  arguments?: any;
+  snarkjs_arguments?: any;
+}
+
 /** A task. Fields that are not known yet are absent. */
 export interface Task {
   task_id: string;
@@ -182,6 +192,8 @@ export interface Task {
   proof?: string;
   /** The proof and the public signals in the form of snarkjs. */
   snarkjs?: SnarkjsResult;
+  /** The proof in the `format` of `results` or `waitAll`. */
+  export?: ExportedProof;
   /** The digest of the verifying key. */
   verifying_key?: string;
   /** The `verifying_key` of the submission. */
@@ -225,6 +237,37 @@ export interface ResultsAnswer {
   next_cursor?: string;
   /** The ids of tasks that do not exist. */
   unknown: string[];
+  /** What users should know about the keys of these proofs. */
+  warnings?: string[];
+  success: boolean;
+  request_id: string;
+}
+
+/** How many of the tasks with a label have each status. */
+export interface JobCounts {
+  /** `in_progress` while one of them is open, and then `finished`. */
+  status: string;
+  total: number;
+  pending: number;
+  assigned: number;
+  in_progress: number;
+  completed: number;
+  failed: number;
+  cancelled: number;
+  /** Tasks that ended before this time may be missing, because retention has deleted some. */
+  incomplete_before?: string;
+  success: boolean;
+  request_id: string;
+}
+
+/** What was done to the tasks with a label. */
+export interface JobChange {
+  /** How many were cancelled or deleted, without those of a request whose response was lost. */
+  affected: number;
+  /** How many were left: finished ones in a cancellation, and open ones in a deletion. */
+  skipped: number;
+  /** Absent, because the client sends all requests. */
+  next_cursor?: string;
   success: boolean;
   request_id: string;
 }
@@ -402,6 +445,12 @@ export interface WaitOptions {
   signal?: AbortSignal;
 }
 
+/** Selects among the tasks with a label. */
+export interface JobOptions extends WaitOptions {
+  status?: Status;
+  circuit?: string;
+}
+
 export interface SubmitOptions extends WaitOptions {
   /** A repeated submission with the same key returns the same task. */
   idempotencyKey?: string;
@@ -489,8 +538,8 @@ export class Client {
   /** Waits until a task is completed, has failed or was cancelled. Errors are as for `prove`. */
   wait(taskId: string, options?: WaitOptions): Promise<Task>;
 
-  /** Waits until all tasks have ended. */
-  waitAll(taskIds: string[], options?: WaitOptions): Promise<ResultsAnswer>;
+  /** Waits until all tasks have ended. With `format`, each proof is also in `export`. */
+  waitAll(taskIds: string[], options?: WaitOptions & { format?: Format }): Promise<ResultsAnswer>;
 
   /** Lists tasks, the newest first. `since` and `until` are about their submission. */
   tasks(filters?: {
@@ -500,6 +549,24 @@ export class Client {
     until?: Date;
     meta?: Record<string, string>;
   }): AsyncGenerator<Task, void>;
+
+  /** Counts the tasks with these labels by status. */
+  countTasks(meta: Record<string, string>, options?: Omit<JobOptions, "status">): Promise<JobCounts>;
+
+  /** Waits until all tasks with these labels have ended, and counts them. */
+  waitTasks(meta: Record<string, string>, options?: Omit<JobOptions, "status">): Promise<JobCounts>;
+
+  /**
+   * Yields the tasks with these labels and their proofs, the newest first. It does not wait. With
+   * `format`, each proof is also in `export`, without its key.
+   */
+  results(meta: Record<string, string>, format?: Format, options?: JobOptions): AsyncGenerator<Task, void>;
+
+  /** Cancels the open tasks with these labels. */
+  cancelTasks(meta: Record<string, string>, options?: JobOptions): Promise<JobChange>;
+
+  /** Deletes the finished tasks with these labels, with their proofs and any kept inputs. */
+  deleteTasks(meta: Record<string, string>, options?: JobOptions): Promise<JobChange>;
 
   /** Cancels a task. */
   cancel(taskId: string, options?: WaitOptions): Promise<void>;
@@ -528,10 +595,18 @@ export class Client {
   /** Returns a circuit's verifying key, for example for `verifyProof`. */
   verifyingKey(circuit: string, format?: Format, options?: ExportOptions): Promise<any>;
 
-  /** Adds a webhook for the given ends of tasks, or for all. Its secret is shown only here. */
+  /**
+   * Adds a webhook for the given ends of tasks, or for all. Its secret is shown only here. `circuit`
+   * and `meta` select among the tasks, as in `tasks`.
+   */
   addWebhook(
     url: string,
-    options?: WaitOptions & { events?: string[]; idempotencyKey?: string },
+    options?: WaitOptions & {
+      events?: string[];
+      circuit?: string;
+      meta?: Record<string, string>;
+      idempotencyKey?: string;
+    },
   ): Promise<{ id: string; secret: string }>;
 
   /**

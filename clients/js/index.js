@@ -29,6 +29,7 @@ const isLost = (task) => task.error_code === "inputs_lost";
 const REPLAYED = "idempotent-replayed";
 const SUBMIT_OPTIONS = ["idempotencyKey", "onReplay", "signal"];
 const ADD_OPTIONS = ["replace", "allowTestKey", "devKey", "checkInputs", "keepInputs", "signal"];
+const JOB_OPTIONS = ["status", "circuit", "signal"];
 const ENDED = ["completed", "failed", "cancelled"];
 /** How old a message to a webhook may be. Older ones may be copies that somebody sends again. */
 const MESSAGE_AGE_MAX_SECONDS = 300;
@@ -154,27 +155,65 @@ export class Client {
   }
 
   async waitAll(taskIds, options) {
-    const signal = signalOf(options);
-    const isOver = (answer) => answer.status === "finished";
+    const { format, signal } = known(options, "format", "signal");
+    const path = withQuery("tasks/results", { format });
     let all = { status: "finished", tasks: [], unknown: [], success: true, request_id: "" };
     for (const [, batch] of batches(taskIds)) {
-      const request = ["POST", "tasks/results", { task_ids: batch }, signal];
-      const more = await this.#allPages(await this.#poll(...request, isOver), "tasks", ...request);
+      const request = ["POST", path, { task_ids: batch }, signal];
+      const more = await this.#allPages(await this.#poll(...request, isFinished), "tasks", ...request);
       const [tasks, unknown] = [all.tasks.concat(more.tasks), all.unknown.concat(more.unknown)];
-      all = { ...more, tasks, unknown };
+      const warnings = [...new Set([all.warnings ?? [], more.warnings ?? []].flat())];
+      all = { ...more, tasks, unknown, ...(warnings.length && { warnings }) };
     }
     return all;
   }
 
   async *tasks({ meta = {}, since, until, ...filters } = {}) {
     const query = { ...filters, since: since?.toISOString(), until: until?.toISOString() };
-    for (const [name, value] of Object.entries(meta)) query[`meta.${name}`] = value;
+    const path = withQuery("tasks", { ...query, ...labelled(meta) });
+    for await (const page of this.#pages("GET", path)) yield* page.tasks;
+  }
+
+  async countTasks(meta, options) {
+    const { circuit, signal } = known(options, "circuit", "signal");
+    return this.#call("GET", jobPath("count", meta, { circuit }), undefined, signal);
+  }
+
+  async waitTasks(meta, options) {
+    const { circuit, signal } = known(options, "circuit", "signal");
+    return this.#poll("GET", jobPath("count", meta, { circuit }), undefined, signal, isFinished);
+  }
+
+  async *results(meta, format, options) {
+    const { signal, ...filters } = known(options, ...JOB_OPTIONS);
+    const path = jobPath("results", meta, { ...filters, format });
+    for await (const page of this.#pages("GET", path, signal)) yield* page.tasks;
+  }
+
+  async cancelTasks(meta, options) {
+    return this.#changeJob("cancel", meta, options);
+  }
+
+  async deleteTasks(meta, options) {
+    return this.#changeJob("delete", meta, options);
+  }
+
+  async #changeJob(action, meta, options) {
+    const { signal, ...filters } = known(options, ...JOB_OPTIONS);
+    let all = { affected: 0, skipped: 0 };
+    for await (const part of this.#pages("POST", jobPath(action, meta, filters), signal)) {
+      all = { ...part, affected: all.affected + part.affected, skipped: all.skipped + part.skipped };
+    }
+    return all;
+  }
+
+  async *#pages(method, path, signal) {
+    let cursor;
     do {
-      const present = Object.entries(query).filter(([, value]) => value !== undefined);
-      const page = await this.#call("GET", `tasks?${new URLSearchParams(present)}`);
-      yield* page.tasks;
-      query.cursor = page.next_cursor;
-    } while (query.cursor);
+      const page = await this.#call(method, withQuery(path, { cursor }), undefined, signal);
+      yield page;
+      cursor = page.next_cursor;
+    } while (cursor);
   }
 
   async cancel(taskId, options) {
@@ -243,18 +282,17 @@ export class Client {
   }
 
   async addWebhook(url, options) {
-    const { events, idempotencyKey, signal } = known(options, "events", "idempotencyKey", "signal");
-    const { id, secret } = await this.#submit("webhooks", { url, events }, idempotencyKey, signal);
+    const { idempotencyKey, signal, ...filters } =
+      known(options, "events", "circuit", "meta", "idempotencyKey", "signal");
+    const { id, secret } = await this.#submit("webhooks", { url, ...filters }, idempotencyKey, signal);
     return { id, secret };
   }
 
   events(options) {
     const { taskId, lastEventId, signal, status, circuit, meta = {} } =
       known(options, "taskId", "lastEventId", "signal", "status", "circuit", "meta");
-    const query = Object.entries({ status, circuit }).filter(([, value]) => value !== undefined);
-    for (const [name, value] of Object.entries(meta)) query.push([`meta.${name}`, value]);
-    let path = taskId ? `tasks/${segment(taskId)}/events` : "events";
-    if (query.length) path += `?${new URLSearchParams(query)}`;
+    const query = { status, circuit, ...labelled(meta) };
+    const path = withQuery(taskId ? `tasks/${segment(taskId)}/events` : "events", query);
     const start = taskId || lastEventId ? lastEventId : this.#present(path, signal);
     this.#starting += 1;
     // The reader of the stream gets the error.
@@ -314,7 +352,7 @@ export class Client {
   async #allPages(page, field, method, path, body, signal) {
     let items = page[field];
     while (page.next_cursor) {
-      page = await this.#call(method, `${path}?cursor=${segment(page.next_cursor)}`, body, signal);
+      page = await this.#call(method, withQuery(path, { cursor: page.next_cursor }), body, signal);
       items = items.concat(page[field]);
     }
     return { ...page, [field]: items };
@@ -323,7 +361,7 @@ export class Client {
   async #poll(method, path, body, signal, isOver) {
     // A repetition does not wait. Its answer ends the outage, so that the next broken connection
     // gets `retrySeconds` of its own.
-    const [waiting, again] = [`${path}?wait=30s`, `${path}?wait=0ms`];
+    const [waiting, again] = ["30s", "0ms"].map((wait) => withQuery(path, { wait }));
     for (;;) {
       const answer = await this.#call(method, waiting, body, signal, {}, again);
       if (isOver(answer)) return answer;
@@ -460,6 +498,27 @@ function bytes(text = "") {
 
 /** A part of a path. */
 const segment = (text) => encodeURIComponent(text);
+
+/** Adds the parameters that are defined to a path, which may have some already. */
+function withQuery(path, parameters) {
+  const present = Object.entries(parameters).filter(([, value]) => value !== undefined);
+  if (!present.length) return path;
+  return `${path}${path.includes("?") ? "&" : "?"}${new URLSearchParams(present)}`;
+}
+
+const labelled = (meta) =>
+  Object.fromEntries(Object.entries(meta).map(([name, value]) => [`meta.${name}`, value]));
+
+/** A label that is dropped would select more tasks than the caller has meant. */
+function jobPath(action, meta, others) {
+  const values = meta && typeof meta === "object" ? Object.values(meta) : [];
+  if (!values.length || values.some((value) => value === undefined || value === null)) {
+    throw new TypeError("a job needs a label, and each label a value");
+  }
+  return withQuery(`tasks/${action}`, { ...labelled(meta), ...others });
+}
+
+const isFinished = (answer) => answer.status === "finished";
 
 const signalOf = (options) => known(options, "signal").signal;
 

@@ -41,6 +41,8 @@ pub struct TaskDocument {
     /// The proof and the public signals in the form of snarkjs. Absent in lists.
     #[serde(default, deserialize_with = "ignore")]
     pub snarkjs: Option<SnarkjsResult>,
+    /// The proof in the `format` that a request for results has named.
+    pub export: Option<ExportedProof>,
     /// The root of the Merkle tree.
     pub merkle_root: Option<String>,
     /// The public inputs by name, as canonical field elements.
@@ -258,13 +260,24 @@ pub struct ExportResponse {
     /// The curve of the proof.
     #[schema(example = "bn254")]
     pub curve: String,
+    #[serde(flatten)]
+    pub exported: ExportedProof,
+    /// The verifying key. For `evm` and `evm-snarkjs`, a Solidity contract that checks the
+    /// circuit's proofs. For `evm-general`, the argument of a general contract's constructor.
+    pub verifying_key: serde_json::Value,
+    /// What users should know about the key, or about its contract.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
+}
+
+/// A proof for another program, without its key. The values are JSON for snarkjs, and otherwise
+/// hexadecimal.
+#[api_object]
+pub struct ExportedProof {
     /// The proof.
     pub proof: serde_json::Value,
     /// The public signals, in the circuit's order.
     pub public_signals: serde_json::Value,
-    /// The verifying key. For `evm` and `evm-snarkjs`, a Solidity contract that checks the
-    /// circuit's proofs. For `evm-general`, the argument of a general contract's constructor.
-    pub verifying_key: serde_json::Value,
     /// A call of the contract's `verifyProof`. Only for `evm` and `evm-general`.
     pub calldata: Option<String>,
     /// The ABI of the contract's `verifyProof`, without overloads. Only for the `evm` formats.
@@ -274,9 +287,6 @@ pub struct ExportResponse {
     /// The arguments `[a, b, c, signals]` of `verifyProof` in a contract that snarkjs has made.
     /// Only for `evm` on BN254.
     pub snarkjs_arguments: Option<serde_json::Value>,
-    /// What users should know about the key, or about its contract.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub warnings: Vec<String>,
 }
 
 /// A proof and its public signals, as snarkjs' `fullProve` returns them.

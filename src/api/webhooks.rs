@@ -1,6 +1,7 @@
 //! Webhooks and their messages.
 
 use crate::open_enums::EndName;
+use std::collections::BTreeMap;
 use zkpnet_macros::{api_object, api_request, api_response};
 
 /// A server that is told when tasks end.
@@ -13,6 +14,11 @@ pub struct WebhookDocument {
     pub url: String,
     /// The ends of tasks that cause a message: `completed`, `failed` and `cancelled`.
     pub events: Vec<String>,
+    /// Only the tasks of this circuit cause a message.
+    pub circuit: Option<String>,
+    /// Only the tasks with all these labels cause a message.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub meta: BTreeMap<String, String>,
     /// `enabled`, or `disabled` after the receiver answered with 410.
     pub status: String,
     /// How many messages were never delivered, because too many waited or the webhook was disabled.
@@ -48,6 +54,11 @@ pub struct NewWebhookRequest {
     /// The ends of tasks that cause a message; all when absent.
     #[schema(value_type = Option<Vec<EndName>>)]
     pub events: Option<Vec<String>>,
+    /// Only the tasks of this circuit cause a message.
+    pub circuit: Option<String>,
+    /// Only the tasks with all these labels cause a message.
+    #[schema(example = json!({"job": "payroll-7"}))]
+    pub meta: Option<BTreeMap<String, String>>,
 }
 
 /// A message to a webhook.

@@ -24,6 +24,7 @@ mod connection;
 mod dial;
 mod error;
 mod form;
+mod jobs;
 mod migrations;
 mod read;
 mod tls;

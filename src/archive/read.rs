@@ -194,7 +194,7 @@ async fn stretch(
 
 /// Converts a client's bound to the database's number type. A bound above the largest number
 /// becomes the largest number.
-fn clamped(value: u64) -> i64 {
+pub(super) fn clamped(value: u64) -> i64 {
     i64::try_from(value).unwrap_or(i64::MAX)
 }
 
@@ -279,7 +279,7 @@ fn with_labels(first: (usize, usize), others: &[(usize, usize)], conditions: &st
     )
 }
 
-async fn rows(
+pub(super) async fn rows(
     operation: &'static str,
     client: &Object,
     query: &str,

@@ -8,7 +8,7 @@ use anyhow::{Context as _, anyhow};
 use serde_json::Value;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use zkpnet_api::ExportResponse;
+use zkpnet_api::{ExportResponse, ExportedProof};
 use zkpnet_export::snarkjs::read_verification_key;
 use zkpnet_offline::draft::{Draft, OTHER_CONTENTS, Overwrite, Readers};
 use zkpnet_offline::output_file::{check_places, write_files};
@@ -55,7 +55,7 @@ pub(super) struct ExportArgs {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
-enum Program {
+pub(super) enum Program {
     /// proof.json, public.json and verification_key.json
     Snarkjs,
     /// Compressed canonical bytes
@@ -101,7 +101,7 @@ pub(super) fn export_files(args: &ExportFilesArgs) -> Result<Verdict, Failure> {
 
 impl Program {
     /// The API's format, and the files for the proof, the public signals and the key.
-    const fn format_and_files(self) -> (&'static str, [&'static str; 3]) {
+    pub(super) const fn format_and_files(self) -> (&'static str, [&'static str; 3]) {
         const BINARY: [&str; 3] = ["proof.bin", "public.bin", "verifying_key.bin"];
         match self {
             Self::Snarkjs => ("snarkjs", ["proof.json", "public.json", "verification_key.json"]),
@@ -112,6 +112,27 @@ impl Program {
             Self::EvmGeneral => ("evm-general", ["calldata.txt", "public.json", "key.txt"]),
         }
     }
+
+    /// What the files for the proof and the public signals get.
+    fn values(self, exported: ExportedProof) -> [Value; 2] {
+        let proof = match self {
+            Self::Evm | Self::EvmGeneral => exported.calldata.into(),
+            Self::EvmSnarkjs => exported.arguments.into(),
+            Self::Snarkjs | Self::Arkworks | Self::Gnark => exported.proof,
+        };
+        [proof, exported.public_signals]
+    }
+
+    /// Writes the proof and the public signals, but no key.
+    pub(super) fn write(self, folder: &Path, exported: ExportedProof) -> anyhow::Result<()> {
+        let (_, [proof_file, signals_file, _]) = self.format_and_files();
+        let [proof, signals] = self.values(exported);
+        let contents = [content_of(proof_file, proof)?, content_of(signals_file, signals)?];
+        create_folder(folder)?;
+        let paths = [proof_file, signals_file].map(|file| folder.join(file));
+        check_places(&[&paths[0], &paths[1]], "json", &[])?;
+        write_files(&[(&paths[0], &contents[0]), (&paths[1], &contents[1])], Readers::Anyone)
+    }
 }
 
 pub(super) fn export_proof(args: &ExportArgs) -> Result<Verdict, Failure> {
@@ -120,12 +141,8 @@ pub(super) fn export_proof(args: &ExportArgs) -> Result<Verdict, Failure> {
     let dev_key = if args.dev_key { "&dev_key=true" } else { "" };
     let path = format!("/api/v1/tasks/{}/proof?format={format}{dev_key}", percent_encode(&task));
     let export: ExportResponse = args.service.client()?.read(&path, EXCHANGE_TIMEOUT)?;
-    let proof = match args.format {
-        Program::Evm | Program::EvmGeneral => export.calldata.into(),
-        Program::EvmSnarkjs => export.arguments.into(),
-        Program::Snarkjs | Program::Arkworks | Program::Gnark => export.proof,
-    };
-    let values = [proof, export.public_signals, export.verifying_key];
+    let [proof, signals] = args.format.values(export.exported);
+    let values = [proof, signals, export.verifying_key];
     let paths = write_proof(args, files, values).map_err(Failure::Usage)?;
     print_line(&paths.map(|path| path.display().to_string()).join("\n"))?;
     for warning in &export.warnings {

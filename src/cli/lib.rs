@@ -37,6 +37,7 @@ mod examination;
 mod export;
 mod follow;
 mod healthcheck;
+mod jobs;
 mod keys;
 mod leader;
 mod leaves;

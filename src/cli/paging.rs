@@ -73,17 +73,8 @@ impl Selection<'_> {
     }
 
     pub(super) fn path(&self, cursor: Option<&str>) -> String {
-        let labels =
-            self.labels.iter().map(|(name, value)| (format!("meta.{name}"), value.clone()));
-        let cursor = cursor.map(|cursor| ("cursor".to_owned(), cursor.to_owned()));
-        let named = self.parameters().map(|(name, value)| (name.to_owned(), value));
-        let query: Vec<String> = named
-            .chain(labels)
-            .chain(cursor)
-            .map(|(name, value)| format!("{}={}", percent_encode(&name), percent_encode(&value)))
-            .collect();
-        let mark = if query.is_empty() { "" } else { "?" };
-        format!("{}{mark}{}", self.path, query.join("&"))
+        let cursor = cursor.map(|cursor| ("cursor", cursor.to_owned()));
+        with_query(self.path, self.parameters(), self.labels, cursor)
     }
 
     /// The command that shows the page after this one.
@@ -97,6 +88,23 @@ impl Selection<'_> {
             .map(|(name, value)| format!(" --{name}={}", shell_word(&value)));
         format!("zkpnet {}{}", self.command, options.collect::<String>())
     }
+}
+
+/// A path with these parameters, labels and further parameters.
+pub(super) fn with_query<'a>(
+    path: &str,
+    first: impl IntoIterator<Item = (&'a str, String)>,
+    labels: &[(String, String)],
+    last: impl IntoIterator<Item = (&'a str, String)>,
+) -> String {
+    let pair =
+        |name: &str, value: &str| format!("{}={}", percent_encode(name), percent_encode(value));
+    let named = |(name, value): (&str, String)| pair(name, &value);
+    let labels = labels.iter().map(|(name, value)| pair(&format!("meta.{name}"), value));
+    let query: Vec<String> =
+        first.into_iter().map(named).chain(labels).chain(last.into_iter().map(named)).collect();
+    let mark = if query.is_empty() { "" } else { "?" };
+    format!("{path}{mark}{}", query.join("&"))
 }
 
 /// Quotes a word for the shell if necessary.

@@ -92,23 +92,53 @@ pub(super) fn wait_for(
     service: &ServiceArgs,
     id: &str,
     wait: Duration,
+    has_answered: bool,
+) -> Result<Value, Failure> {
+    let awaited = Awaited {
+        activity: "waiting for the task",
+        path: task_path(id),
+        shown_step_max: SHOWN_STEP_MAX,
+        progress: |task| Ok(Some(decode(task)?).filter(|task| !has_ended(task)).map(progress)),
+    };
+    poll(service, &awaited, wait, has_answered)
+}
+
+/// A page that takes `wait`.
+pub(super) struct Awaited {
+    pub(super) activity: &'static str,
+    /// It may have a query.
+    pub(super) path: String,
+    /// The longest `wait` of one request while a terminal shows the progress.
+    pub(super) shown_step_max: Duration,
+    /// Says how far it is. `None` ends the wait.
+    pub(super) progress: fn(&Value) -> Result<Option<String>, CallError>,
+}
+
+/// As [`wait_for`], for any page.
+pub(super) fn poll(
+    service: &ServiceArgs,
+    awaited: &Awaited,
+    wait: Duration,
     mut has_answered: bool,
 ) -> Result<Value, Failure> {
-    let (began, waiting) = (Instant::now(), Waiting::new("waiting for the task"));
-    let step_max = if waiting.is_shown() { SHOWN_STEP_MAX } else { WAIT_STEP_MAX };
+    let (began, waiting) = (Instant::now(), Waiting::new(awaited.activity));
+    let mark = if awaited.path.contains('?') { '&' } else { '?' };
+    let step_max = if waiting.is_shown() { awaited.shown_step_max } else { WAIT_STEP_MAX };
     let (left, mut pause) = (|| wait.saturating_sub(began.elapsed()), READ_PAUSE);
     loop {
         let (asked, step) = (Instant::now(), left().min(step_max) * u32::from(has_answered));
-        let path = format!("{}?wait={}ms", task_path(id), step.as_millis());
+        let path = format!("{}{mark}wait={}ms", awaited.path, step.as_millis());
         let limit = (step + EXCHANGE_TIMEOUT).min(left() + RESPONSE_LIMIT);
         let mut read = service.client()?.get_within(&path, limit);
         if matches!(read, Err(CallError::Problem { status: 401, .. })) && has_answered {
             // The token's file may have changed during the request.
-            read = service.client()?.get_within(&task_path(id), RESPONSE_LIMIT);
+            read = service.client()?.get_within(&awaited.path, RESPONSE_LIMIT);
         }
         match read {
-            Ok(task) if has_ended(&decode(&task)?) || left().is_zero() => return Ok(task),
-            Ok(task) => waiting.say(progress(decode(&task)?)),
+            Ok(page) => match (awaited.progress)(&page)? {
+                Some(progress) if !left().is_zero() => waiting.say(progress),
+                _ => return Ok(page),
+            },
             Err(error) if error.is_refusal() || left().is_zero() => return Err(error.into()),
             Err(error @ CallError::NoResponse { .. }) if !has_answered => return Err(error.into()),
             Err(error) => waiting.say(format!("trying again after: {error}")),

@@ -1,9 +1,10 @@
 //! `zkpnet task`: submit, prove, get, cancel, retry. `list` has list, and `follow` has watch and
-//! explain.
+//! explain. `jobs` has the commands that select tasks by label.
 
 use super::client::circuit_path;
 use super::client::decode;
 use super::follow::{self, ExplainArgs, WatchArgs};
+use super::jobs::{self, ChangeArgs, CountArgs, ResultsArgs};
 use super::leaves::{parse_leaf, read_leaves};
 use super::list::{self, ListArgs, label};
 use super::output::printable_lines;
@@ -43,10 +44,16 @@ enum TaskCommand {
     /// List tasks, newest first
     #[command(after_help = "Example:\n  zkpnet task list --status failed --meta order=4711")]
     List(ListArgs),
-    /// Cancel a task
-    Cancel(TaskIdArgs),
-    /// Delete a finished task, with its proof, its kept inputs and its row in the archive
-    Delete(TaskIdArgs),
+    /// Count the tasks with a label by status, or wait until they have ended
+    #[command(after_help = "Example:\n  zkpnet task count --meta job=payroll-7 --wait 1h")]
+    Count(CountArgs),
+    /// Print the tasks with a label and their proofs, or write the proofs to files
+    #[command(after_help = "Example:\n  zkpnet task results --meta job=payroll-7 --format evm")]
+    Results(ResultsArgs),
+    /// Cancel a task, or all open tasks with a label
+    Cancel(ChangeArgs),
+    /// Delete a finished task or all with a label: their proofs, kept inputs and archived rows
+    Delete(ChangeArgs),
     /// Submit a failed task again, as a new task
     Retry(RetryArgs),
     /// Show what happens to a task until it has ended, or what happens to all tasks
@@ -186,14 +193,6 @@ struct GetArgs {
 }
 
 #[derive(Debug, clap::Args)]
-struct TaskIdArgs {
-    /// The task's id or short id
-    id: String,
-    #[command(flatten)]
-    service: ServiceArgs,
-}
-
-#[derive(Debug, clap::Args)]
 struct RetryArgs {
     /// The failed task's id or short id
     id: String,
@@ -213,6 +212,8 @@ pub(super) fn run(args: TaskArgs) -> Result<Verdict, Failure> {
         TaskCommand::Prove(args) => prove(&args),
         TaskCommand::Get(args) => get(&args),
         TaskCommand::List(args) => list::run(&args),
+        TaskCommand::Count(args) => jobs::count(&args),
+        TaskCommand::Results(args) => jobs::results(&args),
         TaskCommand::Cancel(args) => cancel(&args),
         TaskCommand::Delete(args) => delete(&args),
         TaskCommand::Retry(args) => retry(&args),
@@ -431,13 +432,15 @@ fn describe(task: TaskDocument) -> String {
     printable_lines(&lines)
 }
 
-fn cancel(args: &TaskIdArgs) -> Result<Verdict, Failure> {
-    let id = whole_id(&args.service, &args.id)?;
+fn cancel(args: &ChangeArgs) -> Result<Verdict, Failure> {
+    let Some(id) = &args.id else { return jobs::cancel(args) };
+    let id = whole_id(&args.service, id)?;
     show_briefly(&args.service.post(&(task_path(&id) + "/cancel"), &json!({}))?, &args.service)
 }
 
-fn delete(args: &TaskIdArgs) -> Result<Verdict, Failure> {
-    let id = whole_id(&args.service, &args.id)?;
+fn delete(args: &ChangeArgs) -> Result<Verdict, Failure> {
+    let Some(id) = &args.id else { return jobs::delete(args) };
+    let id = whole_id(&args.service, id)?;
     args.service.at_leader(|client| Ok(client.delete(&task_path(&id))?))?;
     show_briefly(&json!({"task_id": id, "status": "deleted"}), &args.service)
 }

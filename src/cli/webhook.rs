@@ -1,6 +1,7 @@
 //! `zkpnet webhook`: messages to your server when tasks end.
 
 use super::client::percent_encode;
+use super::list::label;
 use super::output::{cell, table_of};
 use super::terminal::Consent;
 use super::{Failure, ServiceArgs, Verdict};
@@ -43,6 +44,12 @@ struct AddArgs {
     /// Which ends of tasks cause a message: completed, failed, cancelled; all by default
     #[arg(long, value_name = "STATUS", value_delimiter = ',')]
     on: Option<Vec<String>>,
+    /// Only the tasks of this circuit
+    #[arg(long)]
+    circuit: Option<String>,
+    /// Only the tasks with this label, such as job=payroll-7; repeat it for further ones
+    #[arg(long, value_parser = label, value_name = "NAME=VALUE")]
+    meta: Vec<(String, String)>,
     #[command(flatten)]
     service: ServiceArgs,
 }
@@ -98,17 +105,18 @@ fn path(id: &str, rest: &str) -> String {
 
 pub(super) fn run(args: &WebhookArgs) -> Result<Verdict, Failure> {
     match &args.command {
-        WebhookCommand::Add(AddArgs { url, on, service }) => {
-            let body = NewWebhookRequest { url: url.clone(), events: on.clone() };
+        WebhookCommand::Add(AddArgs { url, on, circuit, meta, service }) => {
+            let body = NewWebhookRequest {
+                url: url.clone(),
+                events: on.clone(),
+                circuit: circuit.clone(),
+                meta: (!meta.is_empty()).then(|| meta.iter().cloned().collect()),
+            };
             service.printer().show(&service.post(WEBHOOKS, &body)?, secret)?;
         }
         WebhookCommand::List(ListArgs { service }) => {
             let response = service.client()?.get(WEBHOOKS, Duration::ZERO)?;
-            service.printer().show(&response, |list: WebhookListResponse| {
-                table_of(["ID", "URL", "EVENTS", "STATUS", "DROPPED"], list.webhooks, |it| {
-                    [it.id, it.url, it.events.join(","), it.status, it.dropped.to_string()]
-                })
-            })?;
+            service.printer().show(&response, webhooks)?;
         }
         WebhookCommand::Remove(RemoveArgs { of: IdArgs { id, service }, consent }) => {
             let question =
@@ -144,6 +152,15 @@ pub(super) fn run(args: &WebhookArgs) -> Result<Verdict, Failure> {
 
 fn secret(new: NewWebhookResponse) -> String {
     format!("id      {}\nsecret  {}", new.document.id, new.secret)
+}
+
+fn webhooks(list: WebhookListResponse) -> String {
+    table_of(["ID", "URL", "EVENTS", "STATUS", "DROPPED", "ONLY"], list.webhooks, |webhook| {
+        let labels = webhook.meta.iter().map(|(name, value)| format!("{name}={value}"));
+        let only: Vec<String> = webhook.circuit.into_iter().chain(labels).collect();
+        let (events, dropped) = (webhook.events.join(","), webhook.dropped.to_string());
+        [webhook.id, webhook.url, events, webhook.status, dropped, only.join(" ")]
+    })
 }
 
 fn deliveries(list: DeliveryListResponse) -> String {

@@ -14,7 +14,7 @@ pub(super) fn configure(config: &mut web::ServiceConfig) {
         .service(http::get("/api/v1/tasks", forward::get))
         .service(http::post("/api/v1/tasks/merkle", waiting::submission))
         .service(http::post("/api/v1/tasks/batch", forward::submission))
-        .service(http::post("/api/v1/tasks/results", forward::question))
+        .configure(configure_jobs)
         .service(
             http::get("/api/v1/tasks/{id}", forward::get)
                 .route(web::delete().to(forward::idempotent_write)),
@@ -85,6 +85,17 @@ fn delete(path: &str) -> actix_web::Resource {
 
 fn put_or_delete(path: &str) -> actix_web::Resource {
     delete(path).route(web::put().to(forward::idempotent_write))
+}
+
+fn configure_jobs(config: &mut web::ServiceConfig) {
+    config
+        .service(
+            http::get("/api/v1/tasks/results", forward::get)
+                .route(web::post().to(forward::question)),
+        )
+        .service(http::get("/api/v1/tasks/count", forward::get))
+        .service(http::post("/api/v1/tasks/cancel", forward::idempotent_write))
+        .service(http::post("/api/v1/tasks/delete", forward::idempotent_write));
 }
 
 fn configure_webhooks(config: &mut web::ServiceConfig) {

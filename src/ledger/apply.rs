@@ -86,9 +86,16 @@ impl Ledger {
                 self.forget_finished(effects);
                 Ok(Reply::Done)
             }
-            Command::DeleteTask { tenant, task, input } => {
+            Command::DeleteTask { tenant, task } => {
                 require(self.rules.keeps_unread_proofs())?;
-                self.delete_task(*tenant, *task, *input, effects)
+                self.delete_task(*tenant, *task, effects)
+            }
+            Command::DeleteTasks { tenant, labels, tasks } => {
+                self.delete_tasks(*tenant, labels, tasks, effects)
+            }
+            Command::CancelTasks { tenant, tasks, at } => {
+                self.advance_now(*at);
+                self.cancel_tasks(*tenant, tasks, effects)
             }
             Command::LoseInputs { tasks, at } => {
                 require(self.rules.has_fields_and_groups())?;

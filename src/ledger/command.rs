@@ -39,12 +39,23 @@ pub enum Command {
     },
     /// These proofs have reached a client.
     Received(Vec<TaskId>),
-    /// Deletes a finished task, here and in the archive. `input` is the blob that it keeps for a
-    /// retry.
+    /// Deletes a finished task, here and in the archive.
     DeleteTask {
         tenant: TenantId,
         task: TaskId,
-        input: Option<Digest>,
+    },
+    /// The same for those of the tasks that have ended and have these labels. The leader vouches
+    /// for the labels of those that only the archive has.
+    DeleteTasks {
+        tenant: TenantId,
+        labels: Labels,
+        tasks: Vec<TaskId>,
+    },
+    /// Cancels those of the tenant's tasks that are open.
+    CancelTasks {
+        tenant: TenantId,
+        tasks: Vec<TaskId>,
+        at: UnixMillis,
     },
     /// Fails those of the tasks that wait and keep no inputs. A new leader cannot open these.
     LoseInputs {

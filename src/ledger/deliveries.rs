@@ -2,6 +2,7 @@
 //! crash can lose them. The leader sends what is due, and reports the results. The ledger decides
 //! when a message is sent again.
 
+use super::filter::TaskFilter;
 use super::ids::{TaskId, TenantId, UnixMillis, WebhookId};
 use super::outcome::{
     Decision, Effects, Event, LimitedResource, Rejection, Reply, check_limit, require,
@@ -45,6 +46,14 @@ impl Ledger {
             WebhookCommand::Add(webhook) => {
                 self.advance_now(webhook.created_at);
                 self.add_webhook(webhook, effects)
+            }
+            WebhookCommand::AddFiltered(webhook, filter) => {
+                require(self.rules.has_jobs())?;
+                self.advance_now(webhook.created_at);
+                self.add_webhook(webhook, effects)?;
+                self.webhook_filters.insert((webhook.tenant, webhook.id), filter.clone());
+                effects.touched.insert(RecordKey::WebhookFilter(webhook.tenant, webhook.id));
+                Ok(Reply::Done)
             }
             WebhookCommand::Remove { tenant, webhook } => {
                 self.remove_webhook((*tenant, *webhook), effects)
@@ -102,6 +111,9 @@ impl Ledger {
     fn remove_webhook(&mut self, key: (TenantId, WebhookId), effects: &mut Effects) -> Decision {
         self.webhooks.remove(&key).ok_or(Rejection::UnknownWebhook)?;
         effects.touched.insert(RecordKey::Webhook(key.0, key.1));
+        if self.webhook_filters.remove(&key).is_some() {
+            effects.touched.insert(RecordKey::WebhookFilter(key.0, key.1));
+        }
         let ended = self.index.deliveries.ended.get(&key.0).into_iter().flatten();
         let ended: Vec<DeliveryId> =
             ended.map(|(_, id)| *id).filter(|id| id.webhook == key.1).collect();
@@ -143,8 +155,11 @@ impl Ledger {
     pub(super) fn tell_webhooks(&mut self, id: TaskId, effects: &mut Effects) {
         let Some(task) = self.tasks.get(&id) else { return };
         let (tenant, status) = (task.tenant, task.status());
-        let is_wanted =
-            |webhook: &&Webhook| !webhook.is_disabled && webhook.events.contains(&status);
+        let is_wanted = |webhook: &&Webhook| {
+            !webhook.is_disabled
+                && webhook.events.contains(&status)
+                && self.webhook_filter(webhook).is_none_or(|filter| filter.admits_task(task))
+        };
         let webhooks: Vec<WebhookId> =
             self.webhooks_of(tenant).filter(is_wanted).map(|webhook| webhook.id).collect();
         if webhooks.is_empty() {
@@ -317,14 +332,19 @@ impl Ledger {
         self.webhooks.get(&(tenant, id))
     }
 
+    /// `None` if the webhook is told of all tasks.
+    #[must_use]
+    pub fn webhook_filter(&self, webhook: &Webhook) -> Option<&TaskFilter> {
+        self.webhook_filters.get(&(webhook.tenant, webhook.id))
+    }
+
     /// The messages to a webhook that the ledger still has, the newest first.
     pub fn deliveries_of(
         &self,
         tenant: TenantId,
         webhook: WebhookId,
     ) -> impl Iterator<Item = &Delivery> {
-        let id = |message| DeliveryId { tenant, webhook, message };
-        let all = id(MessageId::MIN)..=id(MessageId::MAX);
+        let all = DeliveryId::all_of(tenant, webhook);
         self.deliveries.range(all).rev().map(|(_, delivery)| delivery)
     }
 

@@ -245,6 +245,8 @@ pub(super) struct Indices {
     pub(super) labels: BTreeSet<(TenantId, u64, u64)>,
     /// About how much memory the labels of each tenant take.
     pub(super) label_bytes: BTreeMap<TenantId, u64>,
+    /// The failed tasks that keep each blob.
+    pub(super) kept_inputs: BTreeMap<(TenantId, Digest), BTreeSet<TaskId>>,
     pub(super) of_circuits: CircuitTasks,
     /// Without those in `unread_wide`.
     pub(super) wide: WideTasks,
@@ -278,6 +280,9 @@ impl Indices {
     /// update when only the state changes.
     pub(super) fn insert_state(&mut self, task: &Task, now: UnixMillis) {
         *self.by_status.entry(task.status()).or_default() += 1;
+        if let Some(digest) = &task.kept_input {
+            self.kept_inputs.entry((task.tenant, **digest)).or_default().insert(task.id);
+        }
         match &task.state {
             TaskState::Pending { not_before } if *not_before > now => {
                 self.delayed.insert((*not_before, task.id));
@@ -316,6 +321,9 @@ impl Indices {
 
     /// Reverts [`Self::insert_state`].
     pub(super) fn remove_state(&mut self, task: &Task) {
+        if let Some(digest) = &task.kept_input {
+            remove_from_set(&mut self.kept_inputs, &(task.tenant, **digest), &task.id);
+        }
         if let Some(count) = self.by_status.get_mut(&task.status()) {
             *count -= 1;
             if *count == 0 {

@@ -107,6 +107,7 @@ impl Ledger {
             return Err(InvariantViolation::Identity("an idempotency key belongs to two tasks"));
         }
         if !self.circuit_fields.keys().all(|id| self.user_circuits.contains_key(id))
+            || !self.webhook_filters.keys().all(|key| self.webhooks.contains_key(key))
             || !self.circuits_of_keys.keys().all(|id| self.api_keys.contains_key(id))
         {
             return Err(InvariantViolation::Identity("there are fields without an owner"));

@@ -38,11 +38,13 @@ mod digest;
 mod effort;
 mod eta;
 mod fair_queue;
+mod filter;
 mod first_rules;
 mod history;
 mod ids;
 mod index;
 mod invariants;
+mod jobs;
 mod kept_versions;
 mod key_checks;
 mod labels;
@@ -110,6 +112,7 @@ pub use command::{
 pub use conventions::Conventions;
 pub use digest::{Digest, DigestError};
 pub use eta::Outlook;
+pub use filter::TaskFilter;
 pub use history::ChangeId;
 pub use ids::{
     Attempt, CircuitId, IdError, IdempotencyKey, Incarnation, KeyId, LogIndex, LogPosition,
@@ -117,13 +120,14 @@ pub use ids::{
 };
 pub use index::Usage;
 pub use invariants::InvariantViolation;
+pub use jobs::{JobStep, JobTask};
 pub use labels::Labels;
 pub use needed::{Need, NeededBlob};
 pub use outcome::{BodyKey, BodyOp, Event, LimitedResource, Outcome, Rejection, Reply};
 pub use pace::Pace;
 pub use placement::{Placement, Plan};
 pub use programs::WitnessProgram;
-pub use query::{TaskFilter, TaskPage, WaitingFor};
+pub use query::{TaskPage, WaitingFor};
 pub use record::{
     ApiKey, ArchivePolicy, ArchiveState, CheckInputs, Circuit, CircuitField, CircuitVersion,
     Counters, DeletedTenant, FileRef, FormerVersion, KeyRole, Meta, OutboxEntry, OutboxItem,

@@ -33,6 +33,8 @@ pub enum Reply {
     /// The tasks exist, in the order of the submissions. They were created now, or by an earlier
     /// command for the same request.
     Submitted(Vec<TaskId>),
+    /// So many of the command's tasks were cancelled or deleted by it.
+    Affected(u64),
 }
 
 /// Why the ledger rejected a command. All replicas give the same reason.

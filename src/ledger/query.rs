@@ -1,28 +1,15 @@
 //! Read-only queries.
 
+use super::filter::TaskFilter;
 use super::history::ChangeId;
 use super::ids::{CircuitId, LogIndex, TaskId, TenantId, UnixMillis, WorkerId};
 use super::index::QueueKey;
-use super::labels::Labels;
 use super::record::{Circuit, Counters, Policy, Worker, WorkerState};
 use super::state::Ledger;
 use super::task::{Lease, Task, TaskState, TaskStatus};
 use super::versions::Needs;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Bound, Range};
-
-/// The conditions for a list of tasks. All conditions that are set must hold.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct TaskFilter {
-    pub status: Option<TaskStatus>,
-    pub circuit: Option<CircuitId>,
-    /// Submitted at or after this time.
-    pub since: Option<UnixMillis>,
-    /// Submitted before this time.
-    pub until: Option<UnixMillis>,
-    /// The task has all these labels.
-    pub labels: Labels,
-}
 
 /// One page of a list, newest first.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -98,7 +85,7 @@ impl Ledger {
                 page.next_before = Some(sequence + 1);
                 break;
             }
-            if let Some(task) = self.task(id).filter(|task| self.admits(filter, task)) {
+            if let Some(task) = self.task(id).filter(|task| filter.admits_task(task)) {
                 page.tasks.push(task.clone());
             }
         }
@@ -107,7 +94,7 @@ impl Ledger {
 
     /// The tasks that a list must examine, newest first. If the filter has labels, these are only
     /// the tasks with the first one.
-    fn candidates_for<'a>(
+    pub(super) fn candidates_for<'a>(
         &'a self,
         tenant: TenantId,
         filter: &TaskFilter,
@@ -122,13 +109,6 @@ impl Ledger {
         Box::new(labelled.filter_map(move |&(_, _, sequence)| {
             Some((sequence, *index.by_sequence.get(&(tenant, sequence))?))
         }))
-    }
-
-    /// Whether the task has the filter's status, circuit and labels.
-    fn admits(&self, filter: &TaskFilter, task: &Task) -> bool {
-        filter.status.is_none_or(|status| task.status() == status)
-            && filter.circuit.as_ref().is_none_or(|circuit| task.circuit == *circuit)
-            && task.labels.include(&filter.labels)
     }
 
     /// The smallest sequence number from which on all tasks of the tenant were submitted at or

@@ -3,6 +3,7 @@
 use super::audit_record::{AuditEntry, KnownMember};
 use super::blob_records::{BlobKey, BlobRecord, KeyReport, Preparation};
 use super::digest::Digest;
+use super::filter::TaskFilter;
 use super::history::ChangeId;
 use super::ids::{
     Attempt, CircuitId, Incarnation, KeyId, LogIndex, TaskId, TenantId, TenantName, UnixMillis,
@@ -414,6 +415,7 @@ pub enum RecordKey {
     /// An entry of the audit record, by its number.
     Audit(u64),
     KnownMember(u64),
+    WebhookFilter(TenantId, WebhookId),
 }
 
 /// See [`RecordKey::Meta`].
@@ -477,6 +479,8 @@ pub enum Record {
     /// The greatest change of the tenant's deleted tasks.
     Forgotten(TenantId, ChangeId),
     Webhook(Webhook),
+    /// The tasks of which a webhook is told, unless these are all.
+    WebhookFilter(TenantId, WebhookId, TaskFilter),
     Delivery(Delivery),
     CircuitVersion(Box<CircuitVersion>),
     Blob(BlobRecord),
@@ -513,6 +517,7 @@ impl Record {
             Self::ApiKey(key) => RecordKey::ApiKey(key.id),
             Self::Forgotten(tenant, _) => RecordKey::Forgotten(*tenant),
             Self::Webhook(webhook) => RecordKey::Webhook(webhook.tenant, webhook.id),
+            Self::WebhookFilter(tenant, id, _) => RecordKey::WebhookFilter(*tenant, *id),
             Self::Delivery(delivery) => RecordKey::Delivery(delivery.id),
             Self::CircuitVersion(it) => RecordKey::CircuitVersion(it.id.clone(), it.after),
             Self::Blob(record) => RecordKey::Blob(record.key()),

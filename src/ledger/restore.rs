@@ -59,6 +59,10 @@ impl Ledger {
             RecordKey::Webhook(tenant, id) => {
                 self.webhooks.get(&(*tenant, *id)).cloned().map(Record::Webhook)
             }
+            RecordKey::WebhookFilter(tenant, id) => {
+                let filter = self.webhook_filters.get(&(*tenant, *id))?;
+                Some(Record::WebhookFilter(*tenant, *id, filter.clone()))
+            }
             RecordKey::Delivery(id) => self.deliveries.get(id).cloned().map(Record::Delivery),
             RecordKey::CircuitVersion(id, after) => {
                 let version = self.versions.get(id)?.get(after)?;
@@ -126,6 +130,11 @@ impl Ledger {
             .chain(self.history_records())
             .chain(self.audit.entries.values().cloned().map(Record::Audit))
             .chain(self.known_members().map(|(id, member)| Record::KnownMember(id, member.clone())))
+            .chain(
+                self.webhook_filters.iter().map(|((tenant, id), filter)| {
+                    Record::WebhookFilter(*tenant, *id, filter.clone())
+                }),
+            )
     }
 
     /// Builds a ledger from its records, in any order. Without records, the result is a new ledger.
@@ -183,6 +192,9 @@ impl Ledger {
             Record::ApiKey(key) => self.api_keys.insert(key.id, key).is_none(),
             Record::Webhook(webhook) => {
                 self.webhooks.insert((webhook.tenant, webhook.id), webhook).is_none()
+            }
+            Record::WebhookFilter(tenant, id, filter) => {
+                self.webhook_filters.insert((tenant, id), filter).is_none()
             }
             Record::Delivery(delivery) => self.deliveries.insert(delivery.id, delivery).is_none(),
             Record::CircuitVersion(version) => {

@@ -90,6 +90,10 @@ impl RulesVersion {
         /// A proof stays until it is received or deleted.
         9 keeps_unread_proofs,
         9 has_audit_record,
+        /// Tasks are cancelled and deleted by label, and webhooks have filters.
+        9 has_jobs,
+        /// A failed task names the blob of its input.
+        9 names_kept_inputs,
         /// Results make room for the labels of new tasks.
         9 makes_room_for_labels,
         /// An owner's choice holds for all tags of a circuit, and JSON needs known inputs.

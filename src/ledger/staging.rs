@@ -170,6 +170,25 @@ impl Ledger {
         let Some(at) = failed.and_then(|task| task.finished_at()) else { return };
         let blob = Staging { key: StagedKey { purpose: Purpose::FailedInput, ..blob.key }, ..blob };
         self.put_blob(BlobRecord::Staged(StagedBlob { blob, at, term: Term(0) }), effects);
+        if let Some(task) = self.tasks.get_mut(&id).filter(|_| self.rules.names_kept_inputs()) {
+            self.index.remove_state(task);
+            task.kept_input = Some(Box::new(blob.key.digest));
+            self.index.insert_state(task, self.meta.now);
+            effects.touched.insert(RecordKey::Task(id));
+        }
+    }
+
+    /// Releases the input of a deleted task, unless another failed task shares it.
+    pub(super) fn release_kept_input(
+        &mut self,
+        tenant: TenantId,
+        digest: Digest,
+        effects: &mut Effects,
+    ) {
+        if !self.index.kept_inputs.contains_key(&(tenant, digest)) {
+            let key = StagedKey { purpose: Purpose::FailedInput, tenant, digest };
+            self.drop_blob(BlobKey::Staged(key), effects);
+        }
     }
 
     /// Lets a circuit take over its staged files and its key, after a command has changed it.

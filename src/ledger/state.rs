@@ -3,6 +3,7 @@
 use super::audit_record::{AuditRecord, KnownMember};
 use super::blob_table::BlobTable;
 use super::digest::Digest;
+use super::filter::TaskFilter;
 use super::first_rules::FirstRules;
 use super::history::History;
 use super::ids::{CircuitId, KeyId, TaskId, TenantId, WebhookId, WorkerId};
@@ -48,6 +49,7 @@ pub struct Ledger {
     pub(super) api_keys: BTreeMap<KeyId, ApiKey>,
     pub(super) sign_outs: BTreeMap<KeyId, SignOuts>,
     pub(super) webhooks: BTreeMap<(TenantId, WebhookId), Webhook>,
+    pub(super) webhook_filters: BTreeMap<(TenantId, WebhookId), TaskFilter>,
     pub(super) deliveries: BTreeMap<DeliveryId, Delivery>,
     pub(super) circuit_fields: BTreeMap<CircuitId, Vec<CircuitField>>,
     pub(super) circuits_of_keys: BTreeMap<KeyId, CircuitId>,

@@ -214,6 +214,9 @@ pub struct Task {
     pub max_attempts: u32,
     /// The size of the sealed input.
     pub input_bytes: u32,
+    /// The blob that a failed task keeps for a retry, which then shares it. A task that failed
+    /// under earlier rules does not name its blob, so that only expires.
+    pub kept_input: Option<Box<Digest>>,
     pub state: TaskState,
     /// The number of the latest lease. 0 before the first one.
     pub latest_attempt: Attempt,
@@ -262,6 +265,7 @@ impl Task {
             deadline: None,
             max_attempts: 1,
             input_bytes: 0,
+            kept_input: None,
             state: TaskState::Pending { not_before: created_at },
             latest_attempt: Attempt(0),
             attempts_used: 0,

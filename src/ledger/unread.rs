@@ -1,8 +1,6 @@
 //! Proofs that have reached no client, webhook or archive. Only their age or a request deletes
 //! them, so a tenant that has too many is refused instead.
 
-use super::blob_records::{BlobKey, Purpose, StagedKey};
-use super::digest::Digest;
 use super::ids::{TaskId, TenantId};
 use super::outcome::{Decision, Effects, Event, LimitedResource, Rejection, Reply};
 use super::record::{OutboxItem, RecordKey};
@@ -46,7 +44,6 @@ impl Ledger {
         &mut self,
         tenant: TenantId,
         id: TaskId,
-        input: Option<Digest>,
         effects: &mut Effects,
     ) -> Decision {
         if let Some(task) = self.tasks.get_mut(&id) {
@@ -58,11 +55,11 @@ impl Ledger {
             }
             // Streams of events have missed nothing that their tenant still wants.
             self.history.remove(task);
+            let input = task.kept_input.clone();
             self.forget_task(id, effects);
-        }
-        if let Some(digest) = input {
-            let key = StagedKey { purpose: Purpose::FailedInput, tenant, digest };
-            self.drop_blob(BlobKey::Staged(key), effects);
+            if let Some(digest) = input {
+                self.release_kept_input(tenant, *digest, effects);
+            }
         }
         self.tell_archive(OutboxItem::DeletedTask(tenant, id), effects);
         effects.events.push(Event::OutboxChanged);

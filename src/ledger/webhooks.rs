@@ -1,10 +1,12 @@
 //! Webhooks: the servers that a tenant wants to be told by when its tasks end, and the messages to
 //! them. This file has the data. The decisions are in `deliveries.rs`.
 
+use super::filter::TaskFilter;
 use super::ids::{CircuitId, LogIndex, TaskId, TenantId, UnixMillis, WebhookId};
 use super::task::{FailureCause, TaskStatus};
 use serde::{Deserialize, Serialize};
 use std::fmt;
+use std::ops::RangeInclusive;
 use uuid::Uuid;
 
 /// A server of a tenant that receives messages.
@@ -88,6 +90,15 @@ pub struct DeliveryId {
     pub tenant: TenantId,
     pub webhook: WebhookId,
     pub message: MessageId,
+}
+
+impl DeliveryId {
+    /// The ids that the messages to one webhook can have.
+    #[must_use]
+    pub fn all_of(tenant: TenantId, webhook: WebhookId) -> RangeInclusive<Self> {
+        let id = |message| Self { tenant, webhook, message };
+        id(MessageId::MIN)..=id(MessageId::MAX)
+    }
 }
 
 /// A message to a webhook, with what became of it.
@@ -214,4 +225,6 @@ pub enum WebhookCommand {
         #[serde(with = "serde_bytes")]
         sealed: Vec<u8>,
     },
+    /// Adds a webhook that is told only of some tasks.
+    AddFiltered(Webhook, TaskFilter),
 }

@@ -21,7 +21,7 @@ use zkpnet_actors::coordinator::raft_node::{RaftNode, RaftNodeHandle};
 use zkpnet_actors::coordinator::scheduler::Scheduler;
 use zkpnet_actors::coordinator::tasks::{Tasks, TasksHandle, TasksParts};
 use zkpnet_actors::coordinator::verifier::{Verifier, VerifierHandle};
-use zkpnet_actors::coordinator::webhooks::{Webhooks, WebhooksHandle};
+use zkpnet_actors::coordinator::webhooks::{Receivers, Webhooks, WebhooksHandle};
 use zkpnet_actors::coordinator::worker_registry::{WorkerRegistry, WorkerRegistryHandle};
 use zkpnet_actors::runtime::{Address, CpuPool, GivenUp, Loops, Supervisor, SupervisorHandle};
 use zkpnet_backup::BackupService;
@@ -183,11 +183,14 @@ async fn start_senders(
     let archivist =
         Archivist::launch(supervisor, raft_node.clone(), raft.clone(), archive, id).await;
     let write_body = http::message_writer(circuits.clone());
-    let (data_key, allows_private) = (data_key.clone(), config.webhooks.allow_private);
-    let own = parts::authorities("webhooks.ca_file", config.webhooks.ca_file.as_deref())?;
+    let receivers = Receivers {
+        authorities: parts::authorities("webhooks.ca_file", config.webhooks.ca_file.as_deref())?,
+        allows_private: config.webhooks.allow_private,
+        connections_max: parts::webhook_connections(),
+    };
     let node = raft_node.clone();
     let webhooks =
-        Webhooks::launch(own, supervisor, node, data_key, allows_private, write_body).await;
+        Webhooks::launch(receivers, supervisor, node, data_key.clone(), write_body).await;
     let failed = |error: rustls::Error| NodeError::Failed(format!("cannot set up TLS: {error}"));
     Ok((archivist, webhooks.map_err(failed)?))
 }

@@ -44,6 +44,8 @@ use zkpnet_witness::CodeCache;
 const FILES_WANTED: u64 = 65_536;
 /// Open files that connections may not use. They are for logs, stores, snapshots and keys.
 const FILES_KEPT: usize = 256;
+/// Maximum number of open connections to webhooks.
+const WEBHOOK_CONNECTIONS_MAX: usize = 1024;
 /// Maximum number of open connections per HTTP thread.
 const CONNECTIONS_PER_THREAD_MAX: usize = 4096;
 
@@ -210,11 +212,19 @@ fn http_threads(config: &Config) -> usize {
     config.http.workers.map_or_else(cores, |threads| threads as usize).max(1)
 }
 
+fn open_files_max() -> usize {
+    usize::try_from(zkpnet_system::open_files_max().unwrap_or(FILES_WANTED)).unwrap_or(usize::MAX)
+}
+
+/// Maximum number of connections to webhooks. Slow receivers must not use up the node's files.
+pub(super) fn webhook_connections() -> usize {
+    (open_files_max() / 8).clamp(8, WEBHOOK_CONNECTIONS_MAX)
+}
+
 /// Maximum number of connections per HTTP thread. It leaves enough file descriptors for the node
 /// itself.
 fn connections_per_thread(config: &Config) -> usize {
-    let files = zkpnet_system::open_files_max().unwrap_or(FILES_WANTED);
-    let for_http = usize::try_from(files).unwrap_or(usize::MAX).saturating_sub(FILES_KEPT).max(16);
+    let for_http = open_files_max().saturating_sub(FILES_KEPT + webhook_connections()).max(16);
     (for_http / http_threads(config)).clamp(8, CONNECTIONS_PER_THREAD_MAX)
 }
 

@@ -89,6 +89,23 @@ assert.deepEqual((await client.verifyingKey("age-check")).IC, key.IC);
 const chosen = await client.addCircuit("age-check", {}, { checkInputs: "coordinator" });
 assert.equal(chosen.check_inputs, "coordinator");
 
+// A job is awaited, read and deleted.
+const job = { job: randomUUID() };
+await client.addWebhook(hook[0], { circuit: "age-check", meta: job });
+const jobIds = await client.submitBatch(Array(2).fill({ ...merkle, meta: job }));
+assert.equal((await client.waitTasks(job)).completed, 2);
+const results = await collect(client.results(job, "evm"));
+assert.deepEqual(results.map((result) => result.task_id).reverse(), jobIds);
+const { calldata } = await client.proof(jobIds[1], "evm", { devKey: true });
+assert.equal(results[0].export.calldata, calldata);
+assert.equal((await client.waitAll(jobIds, { format: "evm" })).tasks[1].export.calldata, calldata);
+assert.equal((await client.cancelTasks(job)).skipped, 2);
+await assert.rejects(client.deleteTasks({ ...job, part: undefined }), TypeError);
+await client.deleteTasks(job, { status: "failed" });
+assert.equal((await client.countTasks(job)).total, 2);
+await client.deleteTasks(job);
+assert.equal((await client.waitTasks(job)).total, 0);
+
 // Circuits are added, replaced and removed.
 const path = (curve, name) => `${process.argv[2]}/${curve}/age_check/${name}`;
 const zkey = path("bn128", "circuit.zkey");

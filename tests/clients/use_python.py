@@ -94,6 +94,25 @@ def long_lists_are_split_and_each_task_is_found_again(client: zkpnet.Client) -> 
     assert client.verifying_key("age-check")["IC"] == read("bn128", "verification_key")["IC"]
 
 
+def a_job_is_awaited_read_and_deleted(client: zkpnet.Client) -> None:
+    job = {"job": secrets.token_hex(8)}
+    url = os.environ["ZKPNET_SERVER"] + "/webhook"
+    client.add_webhook(url, circuit="age-check", meta=job)
+    ids = client.submit_batch([{**MERKLE, "meta": job}] * 2)
+    assert client.wait_tasks(job)["completed"] == 2
+    results = list(client.results(job, "evm"))
+    assert [task["task_id"] for task in results] == ids[::-1]
+    assert results[0]["export"]["calldata"] == client.proof(ids[1], "evm", dev_key=True)["calldata"]
+    assert client.wait_all(ids, format="evm")["tasks"][1]["export"] == results[0]["export"]
+    assert client.cancel_tasks(job)["skipped"] == 2
+    with pytest.raises(ValueError, match="needs a label"):
+        client.delete_tasks({})
+    client.delete_tasks(job, status="failed")
+    assert client.count_tasks(job)["total"] == 2
+    client.delete_tasks(job)
+    assert client.wait_tasks(job, timeout=0)["total"] == 0
+
+
 def circuits_are_added_replaced_and_removed(client: zkpnet.Client) -> None:
     folder, other = (FIXTURES / curve / "age_check" for curve in ("bn128", "bls12381"))
     # A custom section of 8 MiB makes three pieces of the generator.
@@ -192,6 +211,7 @@ async def the_same_works_with_asyncio() -> None:
 client = Client()
 tasks_are_proved_once_although_answers_are_lost(client)
 long_lists_are_split_and_each_task_is_found_again(client)
+a_job_is_awaited_read_and_deleted(client)
 circuits_are_added_replaced_and_removed(client)
 errors_have_a_code_and_a_field(client)
 messages_to_webhooks_are_checked()

@@ -41,6 +41,8 @@ from .types import (
     Circuit,
     ExportAnswer,
     Format,
+    JobChange,
+    JobCounts,
     NewWebhook,
     ProveRequest,
     Reset,
@@ -256,20 +258,22 @@ class AsyncClient:
         return cast(Task, answer)
 
     async def wait_all(
-        self, task_ids: Sequence[str], *, timeout: float | None = None
+        self, task_ids: Sequence[str], *, timeout: float | None = None, format: Format | None = None
     ) -> ResultsAnswer:
-        """Waits until all tasks have ended."""
+        """Waits until all tasks have ended. With `format`, each proof is also in `export`."""
+        path = _with_query("tasks/results", _filters(None, format=format))
         every: dict[str, Any] = {"tasks": [], "unknown": []}
+        warnings: list[str] = []
         answer: dict[str, Any] = {"status": "finished", "success": True, "request_id": ""}
         with within(timeout):
             for first in range(0, len(task_ids), BATCH_MAX):
                 body = {"task_ids": task_ids[first : first + BATCH_MAX]}
-                page = await self._poll(
-                    "POST", "tasks/results", body, timeout, lambda it: it["status"] == "finished"
-                )
-                answer = await self._all_pages(page, "tasks", "POST", "tasks/results", body)
+                page = await self._poll("POST", path, body, timeout, _is_finished)
+                answer = await self._all_pages(page, "tasks", "POST", path, body)
                 for field, items in every.items():
                     items += answer[field]
+                warnings += answer.get("warnings", [])
+        every |= {"warnings": sorted(set(warnings))} if warnings else {}
         return cast(ResultsAnswer, answer | every)
 
     async def tasks(
@@ -289,13 +293,70 @@ class AsyncClient:
             since=since.astimezone().isoformat() if since else None,
             until=until.astimezone().isoformat() if until else None,
         )
+        async with aclosing(self._pages("GET", "tasks", filters)) as pages:
+            async for page in pages:
+                for task in page["tasks"]:
+                    yield task
+
+    async def count_tasks(
+        self, meta: Mapping[str, str], *, circuit: str | None = None
+    ) -> JobCounts:
+        """Counts the tasks with these labels by status."""
+        path = _with_query("tasks/count", _job(meta, circuit=circuit))
+        return cast(JobCounts, await self._call("GET", path))
+
+    async def wait_tasks(
+        self, meta: Mapping[str, str], *, circuit: str | None = None, timeout: float | None = None
+    ) -> JobCounts:
+        """Waits until all tasks with these labels have ended, and counts them."""
+        path = _with_query("tasks/count", _job(meta, circuit=circuit))
+        counts = await self._poll("GET", path, None, timeout, _is_finished)
+        return cast(JobCounts, counts)
+
+    async def results(
+        self,
+        meta: Mapping[str, str],
+        format: Format | None = None,
+        *,
+        status: Status | None = None,
+        circuit: str | None = None,
+    ) -> AsyncGenerator[Task, None]:
+        """Yields the tasks with these labels and their proofs, the newest first. It does not wait.
+
+        With `format`, each proof is also in `export`, without its key.
+        """
+        filters = _job(meta, format=format, status=status, circuit=circuit)
+        async with aclosing(self._pages("GET", "tasks/results", filters)) as pages:
+            async for page in pages:
+                for task in page["tasks"]:
+                    yield task
+
+    async def cancel_tasks(
+        self, meta: Mapping[str, str], *, status: Status | None = None, circuit: str | None = None
+    ) -> JobChange:
+        """Cancels the open tasks with these labels."""
+        return await self._change_job("tasks/cancel", _job(meta, status=status, circuit=circuit))
+
+    async def delete_tasks(
+        self, meta: Mapping[str, str], *, status: Status | None = None, circuit: str | None = None
+    ) -> JobChange:
+        """Deletes the finished tasks with these labels, with their proofs and any kept inputs."""
+        return await self._change_job("tasks/delete", _job(meta, status=status, circuit=circuit))
+
+    async def _change_job(self, path: str, filters: dict[str, str]) -> JobChange:
+        parts = [part async for part in self._pages("POST", path, filters)]
+        sums = {field: sum(part[field] for part in parts) for field in ("affected", "skipped")}
+        return cast(JobChange, parts[-1] | sums)
+
+    async def _pages(
+        self, method: str, path: str, query: dict[str, str]
+    ) -> AsyncGenerator[dict[str, Any], None]:
         while True:
-            page = await self._call("GET", f"tasks?{urlencode(filters)}")
-            for task in page["tasks"]:
-                yield task
+            page = await self._call(method, _with_query(path, query))
+            yield page
             if "next_cursor" not in page:
                 return
-            filters["cursor"] = page["next_cursor"]
+            query = query | {"cursor": page["next_cursor"]}
 
     async def cancel(self, task_id: str) -> None:
         """Cancels a task."""
@@ -407,10 +468,22 @@ class AsyncClient:
         return (await self._call("GET", path))["verifying_key"]
 
     async def add_webhook(
-        self, url: str, *, events: Sequence[str] | None = None, idempotency_key: str | None = None
+        self,
+        url: str,
+        *,
+        events: Sequence[str] | None = None,
+        circuit: str | None = None,
+        meta: Mapping[str, str] | None = None,
+        idempotency_key: str | None = None,
     ) -> NewWebhook:
-        """Adds a webhook for the given ends of tasks, or for all. Its secret is shown only here."""
-        answer = await self._submit("webhooks", {"url": url, "events": events}, idempotency_key)
+        """Adds a webhook for the given ends of tasks, or for all. Its secret is shown only here.
+
+        `circuit` and `meta` select among the tasks, as in `tasks`.
+        """
+        body: dict[str, Any] = {"url": url, "events": events, **_filters(None, circuit=circuit)}
+        if meta is not None:
+            body["meta"] = dict(meta)
+        answer = await self._submit("webhooks", body, idempotency_key)
         return {"id": answer["id"], "secret": answer["secret"]}
 
     def events(
@@ -430,8 +503,7 @@ class AsyncClient:
         your program, store the `id` of the last event, and pass it as `last_event_id`.
         """
         path = f"tasks/{quote(task_id, safe='')}/events" if task_id else "events"
-        query = _filters(meta, status=status, circuit=circuit)
-        path += f"?{urlencode(query)}" if query else ""
+        path = _with_query(path, _filters(meta, status=status, circuit=circuit))
 
         async def ask() -> str:
             return await first_id(await self._open("GET", path, self._headers({}), None))
@@ -483,7 +555,7 @@ class AsyncClient:
         """Reads the pages after this one, and joins their lists in `field`."""
         items = page[field]
         while cursor := page.get("next_cursor"):
-            page = await self._call(method, f"{path}?{urlencode({'cursor': cursor})}", body)
+            page = await self._call(method, _with_query(path, {"cursor": cursor}), body)
             items += page[field]
         return page | {field: items}
 
@@ -501,9 +573,8 @@ class AsyncClient:
                 wait = 0 if is_single_look else round(seconds_left(30) * 1000)
                 # A repetition does not wait. Its answer ends the outage, so that the next broken
                 # connection gets `retry_seconds` of its own.
-                answer = await self._call(
-                    method, f"{path}?wait={wait}ms", body, path_again=f"{path}?wait=0ms"
-                )
+                waiting, again = (_with_query(path, {"wait": f"{ms}ms"}) for ms in (wait, 0))
+                answer = await self._call(method, waiting, body, path_again=again)
                 if is_over(answer):
                     return answer
                 if is_single_look:
@@ -617,6 +688,22 @@ def _filters(meta: Mapping[str, str] | None, **others: str | None) -> dict[str, 
     return {name: value for name, value in query.items() if value is not None}
 
 
+def _job(meta: Mapping[str, str], **others: str | None) -> dict[str, str]:
+    """A label that is dropped would select more tasks than the caller has meant."""
+    if not meta or any(value is None for value in meta.values()):
+        raise ValueError("a job needs a label, and each label a value")
+    return _filters(meta, **others)
+
+
+def _with_query(path: str, query: Mapping[str, str]) -> str:
+    """Adds parameters to a path, which may have some already."""
+    return f"{path}{'&' if '?' in path else '?'}{urlencode(query)}" if query else path
+
+
+def _is_finished(answer: Mapping[str, Any]) -> bool:
+    return bool(answer["status"] == "finished")
+
+
 @contextmanager
 def _about(task_id: str) -> Iterator[None]:
     """Adds a task's id to errors, so that the caller can wait for the task again."""
@@ -690,6 +777,11 @@ class Client:
     wait = _call(AsyncClient.wait)
     wait_all = _call(AsyncClient.wait_all)
     tasks = _iterate(AsyncClient.tasks)
+    count_tasks = _call(AsyncClient.count_tasks)
+    wait_tasks = _call(AsyncClient.wait_tasks)
+    results = _iterate(AsyncClient.results)
+    cancel_tasks = _call(AsyncClient.cancel_tasks)
+    delete_tasks = _call(AsyncClient.delete_tasks)
     cancel = _call(AsyncClient.cancel)
     delete_task = _call(AsyncClient.delete_task)
     retry = _call(AsyncClient.retry)

@@ -154,6 +154,21 @@ class SnarkjsResult(TypedDict):
     """The content of `public.json`: decimal numbers, in the circuit's order."""
 
 
+class ExportedProof(TypedDict):
+    """A proof for another program: JSON for snarkjs, and otherwise hexadecimal."""
+
+    proof: Any
+    public_signals: Any
+    calldata: NotRequired[str]
+    """For `evm` and `evm-general`, a call of the contract."""
+    abi: NotRequired[Any]
+    """For the `evm` formats, the ABI of the contract's `verifyProof`."""
+    arguments: NotRequired[Any]
+    """The arguments of that function."""
+    snarkjs_arguments: NotRequired[Any]
+    """For `evm` on BN254, `[a, b, c, signals]` for a contract that snarkjs has made."""
+
+
 class Task(TypedDict):
     """A task. Fields that are not known yet are absent."""
 
@@ -174,6 +189,8 @@ class Task(TypedDict):
     """The proof in hexadecimal. `Client.proof` returns it in the formats of other programs."""
     snarkjs: NotRequired[SnarkjsResult]
     """The proof and the public signals in the form of snarkjs."""
+    export: NotRequired[ExportedProof]
+    """The proof in the `format` of `results` or `wait_all`."""
     verifying_key: NotRequired[str]
     """The digest of the verifying key."""
     pinned_verifying_key: NotRequired[str]
@@ -218,6 +235,39 @@ class ResultsAnswer(TypedDict):
     """Absent after `wait_all`, which reads all pages."""
     unknown: list[str]
     """The ids of tasks that do not exist."""
+    warnings: NotRequired[list[str]]
+    """What users should know about the keys of these proofs."""
+    success: bool
+    request_id: str
+
+
+class JobCounts(TypedDict):
+    """How many of the tasks with a label have each status."""
+
+    status: str
+    """`in_progress` while one of them is open, and then `finished`."""
+    total: int
+    pending: int
+    assigned: int
+    in_progress: int
+    completed: int
+    failed: int
+    cancelled: int
+    incomplete_before: NotRequired[str]
+    """Tasks that ended before this time may be missing, because retention has deleted some."""
+    success: bool
+    request_id: str
+
+
+class JobChange(TypedDict):
+    """What was done to the tasks with a label."""
+
+    affected: int
+    """How many were cancelled or deleted, without those of a request whose response was lost."""
+    skipped: int
+    """How many were left: finished ones in a cancellation, and open ones in a deletion."""
+    next_cursor: NotRequired[str]
+    """Absent, because the client sends all requests."""
     success: bool
     request_id: str
 
@@ -251,23 +301,13 @@ class Reset(TypedDict):
     data: dict[str, str]
 
 
-class ExportAnswer(TypedDict):
-    """A proof for another program: JSON for snarkjs, and otherwise hexadecimal."""
+class ExportAnswer(ExportedProof):
+    """A proof for another program, with its key."""
 
     format: str
     curve: str
-    proof: Any
-    public_signals: Any
     verifying_key: Any
     """For `evm` and `evm-snarkjs`, a contract. For `evm-general`, a constructor's argument."""
-    calldata: NotRequired[str]
-    """For `evm` and `evm-general`, a call of the contract."""
-    abi: NotRequired[Any]
-    """For the `evm` formats, the ABI of the contract's `verifyProof`."""
-    arguments: NotRequired[Any]
-    """The arguments of that function."""
-    snarkjs_arguments: NotRequired[Any]
-    """For `evm` on BN254, `[a, b, c, signals]` for a contract that snarkjs has made."""
     warnings: NotRequired[list[str]]
     """What users should know about the key or the contract."""
     success: bool

@@ -123,7 +123,7 @@ impl Intake<'_> {
         self.catch_up.read(self.raft, async || find().ok_or_else(|| unknown(id))).await
     }
 
-    /// Submits a batch of one, whose task continues the request's trace.
+    /// Submits a batch of one.
     pub async fn submit_one(
         self,
         request: ProofRequest,
@@ -131,7 +131,7 @@ impl Intake<'_> {
     ) -> Result<Receipt, RequestError> {
         let batch = Batch { requests: vec![request], idempotency_key: None };
         let missing = || TaskError::Internal("a batch of one has no answer".into()).into();
-        match self.submit(&batch, Some(span)).await {
+        match self.submit(&batch, span).await {
             Ok(BatchReceipt { tasks, commit_index }) => {
                 let &(task, is_replay) = tasks.first().ok_or_else(missing)?;
                 Ok(Receipt { accepted: Accepted { task, commit_index }, is_replay })
@@ -157,12 +157,12 @@ impl Intake<'_> {
         all
     }
 
-    /// Accepts all tasks, or none. The answer comes when they are durable. With `span`, the first
-    /// task continues that trace.
+    /// Accepts all tasks, or none. The answer comes when they are durable. The tasks continue the
+    /// request's trace.
     pub async fn submit(
         self,
         batch: &Batch,
-        span: Option<TraceContext>,
+        span: TraceContext,
     ) -> Result<BatchReceipt, BatchRefusal> {
         let have_own_keys = batch.requests.iter().all(|request| request.idempotency_key.is_some());
         if have_own_keys && self.knows(batch.idempotency_key.as_ref()) {
@@ -185,7 +185,7 @@ impl Intake<'_> {
         self,
         batch: &Batch,
         earlier: Vec<Option<TaskId>>,
-        span: Option<TraceContext>,
+        span: TraceContext,
     ) -> Result<Stored<BatchReceipt>, BatchRefusal> {
         let has_key = |place: usize| batch.requests[place].idempotency_key.is_some();
         let all = self.check_all(self.client(batch.requests.len() > 1), batch, earlier).await?;
@@ -207,10 +207,8 @@ impl Intake<'_> {
         };
         let submit =
             self.tasks.submit_all(self.tenant, all.into_iter().map(|(_, new)| new).collect());
-        let stored = match span.zip(sent.first()) {
-            Some((span, (_, first))) => traced(*first, span, submit).await,
-            None => submit.await,
-        };
+        let ids: Vec<TaskId> = sent.iter().map(|(_, id)| *id).collect();
+        let stored = traced(&ids, span, submit).await;
         Ok(stored.map_err(refusal)?.map(|accepted| {
             let mut tasks: Vec<_> = sent.iter().zip(accepted.tasks).collect();
             tasks.sort();

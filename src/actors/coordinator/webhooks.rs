@@ -5,7 +5,9 @@
 //! change of leaders, with the same id.
 //!
 //! Messages are signed as Standard Webhooks 1.0.0 describes. Tenants choose the URLs, so the sender
-//! connects only to public addresses, follows no redirects and reads no bodies of answers.
+//! connects only to public addresses, follows no redirects and ignores the bodies of answers.
+
+mod windows;
 
 use super::raft_node::{
     Committed, Completeness, LeadershipChanged, RaftNodeHandle, Subscriber, leading_term,
@@ -23,9 +25,10 @@ use sha2::Sha256;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
+use windows::Windows;
 use zeroize::Zeroizing;
-use zkpnet_base::client::{HttpClient, HttpOptions, retry_after_ms};
+use zkpnet_base::client::{RestrictedClient, retry_after_ms};
 use zkpnet_base::telemetry::table;
 use zkpnet_base::tls::Authorities;
 use zkpnet_ledger::{
@@ -36,25 +39,22 @@ use zkpnet_sealing::{DataKey, SealError};
 
 /// The time limit of one attempt, from the resolution of the name to the head of the answer.
 const SEND_LIMIT: Duration = Duration::from_secs(15);
-/// The most messages in progress at once.
-const SENDING_MAX: usize = 512;
-/// The same for one webhook. A slow receiver must not take the places of the others. One that
-/// answers in 50 ms can get 1,000 messages a second.
-const SENDING_PER_WEBHOOK_MAX: usize = 64;
+/// The least time between two commands with reports, so that many share one.
+const STORE_PAUSE: Duration = Duration::from_millis(20);
 /// The pause after reports that could not be stored.
 const RETRY_PAUSE: Duration = Duration::from_millis(200);
 /// The longest time until the actor looks for due messages again.
 const SLEEP_MAX: Duration = Duration::from_secs(60);
 const SECRET_BYTES: usize = 32;
 
-const HTTP: HttpOptions = HttpOptions {
-    connect_timeout: SEND_LIMIT,
-    // Most receivers get a message now and then.
-    idle_connections_max: 0,
-    // Only the heads of answers are read.
-    answer_bytes_max: 0,
-    uses_proxy: false,
-};
+/// Whom the sender may call.
+pub struct Receivers {
+    /// Trusted in addition to those of browsers.
+    pub authorities: Option<Authorities>,
+    pub allows_private: bool,
+    /// The most open connections, and so the most messages in progress.
+    pub connections_max: usize,
+}
 
 /// The task that a message is about.
 pub struct EndedTask {
@@ -147,6 +147,7 @@ pub struct Webhooks {
     term: Option<Term>,
     /// Messages that are being sent, and those whose report is not stored yet.
     busy: BTreeSet<DeliveryId>,
+    windows: Windows,
     reports: Vec<SendReport>,
     is_storing: bool,
     /// The webhook that had its turn last.
@@ -162,27 +163,22 @@ type Stored = (Vec<SendReport>, bool);
 struct Wake;
 
 impl Webhooks {
-    /// Starts the actor, which waits for leadership. It trusts `authorities` in addition to those
-    /// of browsers.
+    /// Starts the actor, which waits for leadership.
     ///
     /// # Errors
     /// If TLS cannot be set up.
     pub async fn launch(
-        authorities: Option<Authorities>,
+        Receivers { authorities, allows_private, connections_max }: Receivers,
         supervisor: &SupervisorHandle,
         raft: RaftNodeHandle,
         data_key: DataKey,
-        allows_private: bool,
         write_body: Arc<WriteBody>,
     ) -> Result<WebhooksHandle, rustls::Error> {
         for outcome in ["delivered", "refused", "unanswered"] {
             table::WEBHOOK_ATTEMPTS.counter(&[outcome]).increment(0);
         }
         let is_allowed: fn(IpAddr) -> bool = if allows_private { |_| true } else { is_public };
-        let client = match authorities {
-            Some(own) => HttpClient::restricted_also_trusting(own, &HTTP, is_allowed)?,
-            None => HttpClient::restricted(&HTTP, is_allowed)?,
-        };
+        let client = RestrictedClient::new(authorities, is_allowed, connections_max)?;
         let sender = Sender { raft: raft.clone(), client, data_key: data_key.clone(), write_body };
         let (factory_raft, sender) = (raft.clone(), Arc::new(sender));
         let factory = move || Self {
@@ -190,6 +186,7 @@ impl Webhooks {
             sender: Arc::clone(&sender),
             term: None,
             busy: BTreeSet::new(),
+            windows: Windows::new(connections_max),
             reports: Vec::new(),
             is_storing: false,
             latest: (TenantId::DEFAULT, WebhookId(0)),
@@ -214,7 +211,10 @@ impl Webhooks {
         }
         let now = self.raft.now();
         let look = |ledger: &Ledger| {
-            (choose(ledger, now, &self.busy, self.latest), ledger.next_delivery_after(now))
+            (
+                choose(ledger, now, &self.busy, &self.windows, self.latest),
+                ledger.next_delivery_after(now),
+            )
         };
         let (chosen, next_at) = self.raft.with_ledger(look);
         for due in chosen {
@@ -222,12 +222,15 @@ impl Webhooks {
             self.busy.insert(id);
             self.latest = (id.tenant, id.webhook);
             let sender = Arc::clone(&self.sender);
+            let began = Instant::now();
             let work = actix::fut::wrap_future(async move { sender.send(due).await });
-            context.spawn(work.map(|report: SendReport, webhooks: &mut Self, context| {
+            context.spawn(work.map(move |report: SendReport, webhooks: &mut Self, context| {
+                webhooks.windows.note(&report, began.elapsed());
                 webhooks.reports.push(report);
                 webhooks.store(context);
             }));
         }
+        self.windows.forget_idle(&self.busy);
         self.timer = next_at.map(|at| {
             let pause = Duration::from_millis(at.0.saturating_sub(now.0)).min(SLEEP_MAX);
             context.notify_later(Wake, pause)
@@ -257,14 +260,16 @@ impl Webhooks {
             (reports, stored.is_ok())
         });
         context.spawn(work.map(|(reports, is_stored): Stored, webhooks: &mut Self, context| {
-            webhooks.is_storing = false;
             if is_stored {
                 webhooks.release(&reports);
             } else {
                 webhooks.reports.extend(reports);
             }
-            webhooks.store(context);
             webhooks.send_due(context);
+            context.run_later(STORE_PAUSE, |webhooks, context| {
+                webhooks.is_storing = false;
+                webhooks.store(context);
+            });
         }));
     }
 
@@ -284,6 +289,8 @@ impl Actor for Webhooks {
     type Context = Context<Self>;
 
     fn started(&mut self, context: &mut Self::Context) {
+        let close = |webhooks: &mut Self, _: &mut _| webhooks.sender.client.close_expired();
+        context.run_interval(Duration::from_secs(1), close);
         self.term = leading_term(&self.raft.leadership());
         self.send_due(context);
     }
@@ -331,21 +338,22 @@ fn choose(
     ledger: &Ledger,
     now: UnixMillis,
     busy: &BTreeSet<DeliveryId>,
+    windows: &Windows,
     latest: (TenantId, WebhookId),
 ) -> Vec<Due> {
     let mut chosen: Vec<Due> = Vec::new();
     let mut of_tenants: BTreeMap<TenantId, usize> = BTreeMap::new();
     busy.iter().for_each(|id| *of_tenants.entry(id.tenant).or_default() += 1);
     for (webhook, deliveries) in ledger.due_deliveries(now, latest) {
-        let free = SENDING_MAX.saturating_sub(busy.len() + chosen.len());
+        let free = windows.total.saturating_sub(busy.len() + chosen.len());
         if free == 0 {
             break;
         }
         let of_tenant = of_tenants.entry(webhook.tenant).or_default();
-        let of_webhook = busy.iter().filter(|id| id.webhook == webhook.id).count();
+        let of_webhook = busy.range(DeliveryId::all_of(webhook.tenant, webhook.id)).count();
         // A tenant leaves as many places free as it uses, so that others always find some.
         let room = free.saturating_sub(*of_tenant).div_ceil(2);
-        let room = room.min(SENDING_PER_WEBHOOK_MAX.saturating_sub(of_webhook));
+        let room = room.min(windows.of(webhook).saturating_sub(of_webhook));
         let idle = deliveries.filter(|delivery| !busy.contains(&delivery.id));
         let before = chosen.len();
         chosen.extend(idle.take(room).map(|delivery| {
@@ -365,7 +373,7 @@ fn choose(
 /// Sends single messages.
 struct Sender {
     raft: RaftNodeHandle,
-    client: HttpClient,
+    client: RestrictedClient,
     data_key: DataKey,
     write_body: Arc<WriteBody>,
 }
@@ -382,14 +390,15 @@ impl Sender {
         let MessageBody { text, has_task } = (self.write_body)(&due.delivery, due.ended.as_ref());
         let answer = match self.request(&due, text) {
             Ok(request) => {
-                self.client.begin(request, SEND_LIMIT).await.map_err(|error| error.reason())
+                let sent = self.client.send(due.webhook.tenant.0, request, SEND_LIMIT).await;
+                sent.map_err(|error| error.reason())
             }
             Err(reason) => Err(reason),
         };
         let (result, retry_after_ms) = match answer {
             Ok(answer) => (
-                SendResult::Answered(answer.status().as_u16()),
-                retry_after_ms(answer.headers(), self.raft.now().0),
+                SendResult::Answered(answer.status.as_u16()),
+                retry_after_ms(&answer.headers, self.raft.now().0),
             ),
             Err(reason) => (SendResult::no_answer(&reason), None),
         };
@@ -517,11 +526,12 @@ mod tests {
                 }
             }
         }
-        let chosen = choose(&ledger, now, &BTreeSet::new(), (TenantId(0), WebhookId(0)));
+        let windows = Windows::new(512);
+        let chosen = choose(&ledger, now, &BTreeSet::new(), &windows, (TenantId(0), WebhookId(0)));
         let of = |tenant| chosen.iter().filter(|due| due.webhook.tenant == tenant).count();
         assert_eq!([1, 2, 3].map(|tenant| of(TenantId(tenant))), [256, 128, 1]);
         let busy = chosen.iter().map(|due| due.delivery.id).collect();
-        assert!(choose(&ledger, now, &busy, (TenantId(0), WebhookId(0))).is_empty());
+        assert!(choose(&ledger, now, &busy, &windows, (TenantId(0), WebhookId(0))).is_empty());
     }
 
     #[test]

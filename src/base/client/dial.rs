@@ -17,6 +17,7 @@ use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::pin::Pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
@@ -28,8 +29,8 @@ use tower_service::Service;
 const RESTRICTED_CONNECT_LIMIT: Duration = Duration::from_secs(4);
 /// How many addresses of a host it tries. Each gets a packet.
 const ADDRESSES_MAX: usize = 5;
-/// The most bytes that a restricted client reads from a connection: a TLS handshake and a head. A
-/// server could otherwise send interim answers (status 100) without end, and keep a core busy.
+/// The most bytes that a restricted client reads for a TLS handshake or a response. A server could
+/// otherwise send interim answers (status 100) without end, and keep a core busy.
 const RESTRICTED_BYTES_MAX: usize = 2 * HEAD_BYTES_MAX;
 
 /// Connects directly, or through a proxy.
@@ -37,17 +38,11 @@ const RESTRICTED_BYTES_MAX: usize = 2 * HEAD_BYTES_MAX;
 pub(super) struct Dialler {
     direct: Direct,
     proxies: Option<Arc<Matcher>>,
-    /// Decides to which addresses it connects. `None` allows all.
-    is_allowed: Option<fn(IpAddr) -> bool>,
 }
 
 impl Dialler {
-    pub(super) fn new(
-        connect_timeout: Duration,
-        proxies: Option<Arc<Matcher>>,
-        is_allowed: Option<fn(IpAddr) -> bool>,
-    ) -> Self {
-        Self { direct: Direct { connect_timeout }, proxies, is_allowed }
+    pub(super) fn new(connect_timeout: Duration, proxies: Option<Arc<Matcher>>) -> Self {
+        Self { direct: Direct { connect_timeout }, proxies }
     }
 }
 
@@ -78,16 +73,26 @@ impl Service<Uri> for Direct {
 
 type BoxError = Box<dyn Error + Send + Sync>;
 
+/// How many bytes may still be read from a connection. Clones share the number.
+#[derive(Clone, Default)]
+pub(super) struct ReadBudget(Arc<AtomicUsize>);
+
+impl ReadBudget {
+    pub(super) fn renew(&self) {
+        self.0.store(RESTRICTED_BYTES_MAX, Ordering::Relaxed);
+    }
+
+    fn spend(&self, bytes: usize) -> io::Result<()> {
+        let rest = |left: usize| left.checked_sub(bytes);
+        let spent = self.0.fetch_update(Ordering::Relaxed, Ordering::Relaxed, rest);
+        spent.map(drop).map_err(|_| io::Error::other("the answer is too long"))
+    }
+}
+
 /// A connection from which only so many bytes can be read.
 pub(super) struct Dialled {
     tcp: TcpStream,
-    bytes_left: usize,
-}
-
-impl Dialled {
-    fn unlimited(connected: TokioIo<TcpStream>) -> TokioIo<Self> {
-        TokioIo::new(Self { tcp: connected.into_inner(), bytes_left: usize::MAX })
-    }
+    budget: ReadBudget,
 }
 
 impl Connection for Dialled {
@@ -104,10 +109,7 @@ impl AsyncRead for Dialled {
     ) -> Poll<io::Result<()>> {
         let before = buf.filled().len();
         ready!(Pin::new(&mut self.tcp).poll_read(cx, buf))?;
-        let read = buf.filled().len() - before;
-        let left = self.bytes_left.checked_sub(read);
-        self.bytes_left = left.ok_or_else(|| io::Error::other("the answer is too long"))?;
-        Poll::Ready(Ok(()))
+        Poll::Ready(self.budget.spend(buf.filled().len() - before))
     }
 }
 
@@ -142,7 +144,7 @@ impl AsyncWrite for Dialled {
 }
 
 impl Service<Uri> for Dialler {
-    type Response = TokioIo<Dialled>;
+    type Response = TokioIo<TcpStream>;
     type Error = BoxError;
     type Future = BoxFuture<'static, Result<Self::Response, BoxError>>;
 
@@ -151,20 +153,37 @@ impl Service<Uri> for Dialler {
     }
 
     fn call(&mut self, uri: Uri) -> Self::Future {
-        if let Some(is_allowed) = self.is_allowed {
-            return Box::pin(connect_to_allowed(uri, is_allowed));
-        }
         let proxies = self.proxies.as_ref().filter(|_| !net::is_loopback(host_of(&uri)));
         let Some(proxy) = proxies.and_then(|proxies| proxies.intercept(&uri)) else {
             let connecting = self.direct.call(uri);
-            return Box::pin(async { Ok(Dialled::unlimited(connecting.await?)) });
+            return Box::pin(async { Ok(connecting.await?) });
         };
         let mut tunnel = Tunnel::new(proxy.uri().clone(), self.direct.clone());
         if let Some(credentials) = proxy.basic_auth() {
             tunnel = tunnel.with_auth(credentials.clone());
         }
         let connecting = tunnel.call(with_port(&uri));
-        Box::pin(async { Ok(Dialled::unlimited(connecting.await?)) })
+        Box::pin(async { Ok(connecting.await?) })
+    }
+}
+
+/// Connects only to the addresses that `is_allowed` accepts.
+pub(super) struct AllowedDialler {
+    pub(super) is_allowed: fn(IpAddr) -> bool,
+    pub(super) budget: ReadBudget,
+}
+
+impl Service<Uri> for AllowedDialler {
+    type Response = TokioIo<Dialled>;
+    type Error = BoxError;
+    type Future = BoxFuture<'static, Result<Self::Response, BoxError>>;
+
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), BoxError>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn call(&mut self, uri: Uri) -> Self::Future {
+        Box::pin(connect_to_allowed(uri, self.is_allowed, self.budget.clone()))
     }
 }
 
@@ -173,6 +192,7 @@ impl Service<Uri> for Dialler {
 async fn connect_to_allowed(
     uri: Uri,
     is_allowed: fn(IpAddr) -> bool,
+    budget: ReadBudget,
 ) -> Result<TokioIo<Dialled>, BoxError> {
     let found = TENANTS_NAMES.resolve(host_of(&uri), port_of(&uri)).await.into_iter().flatten();
     let allowed = found.filter(|address| is_allowed(address.ip()));
@@ -182,7 +202,7 @@ async fn connect_to_allowed(
         return Err("the host has no address to which this service may connect".into());
     }
     let tcp = net::within(RESTRICTED_CONNECT_LIMIT, connect_to_any(&allowed)).await?;
-    Ok(TokioIo::new(Dialled { tcp, bytes_left: RESTRICTED_BYTES_MAX }))
+    Ok(TokioIo::new(Dialled { tcp, budget }))
 }
 
 fn host_of(uri: &Uri) -> &str {
@@ -211,7 +231,7 @@ mod tests {
         let proxy = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = proxy.local_addr().unwrap();
         let matcher = Matcher::builder().all(format!("http://{address}")).build_lossy();
-        let mut dialler = Dialler::new(Duration::from_secs(60), Some(Arc::new(matcher)), None);
+        let mut dialler = Dialler::new(Duration::from_secs(60), Some(Arc::new(matcher)));
         for (uri, port) in [("https://zkp.example", 443), ("http://zkp.example", 80)] {
             let connecting = tokio::spawn(dialler.call(Uri::from_static(uri)));
             let mut line = String::new();
@@ -224,6 +244,6 @@ mod tests {
         let local = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let uri = format!("http://{}", local.local_addr().unwrap()).parse().unwrap();
         let connected = dialler.call(uri).await.unwrap().into_inner();
-        assert_eq!(connected.tcp.peer_addr().unwrap(), local.local_addr().unwrap());
+        assert_eq!(connected.peer_addr().unwrap(), local.local_addr().unwrap());
     }
 }

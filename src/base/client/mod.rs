@@ -13,11 +13,13 @@
 mod addresses;
 mod cause;
 mod dial;
+mod restricted;
 mod upload;
 
 pub use self::upload::BodySource;
 pub use addresses::{Addresses, choose_cluster};
 pub use cause::{Cause, find_source};
+pub use restricted::RestrictedClient;
 
 use self::dial::Dialler;
 use self::upload::StreamedBody;
@@ -36,7 +38,6 @@ use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, Server
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::{ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme};
 use std::error::Error;
-use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use time::OffsetDateTime;
@@ -167,8 +168,6 @@ pub struct HttpClient {
     pooled: Client<HttpsConnector<Dialler>, Body>,
     unpooled: Client<HttpsConnector<Dialler>, Body>,
     answer_bytes_max: usize,
-    /// Whether errors say what an operator can do. A restricted client's errors are for tenants.
-    names_remedies: bool,
     /// Takes the requests to servers whose certificate is from none of this client's authorities.
     fallback: Option<Box<Self>>,
 }
@@ -186,7 +185,7 @@ impl HttpClient {
         match trust {
             Trust::Browsers => Self::following(None, options),
             Trust::Authorities(roots) => Self::following(Some(roots.into()), options),
-            Trust::Everyone => Self::build(Some(Arc::new(AnyCertificate)), options, None),
+            Trust::Everyone => Self::build(Some(Arc::new(AnyCertificate)), options),
         }
     }
 
@@ -196,30 +195,7 @@ impl HttpClient {
         authorities: Option<Authorities>,
         options: &HttpOptions,
     ) -> Result<Self, rustls::Error> {
-        Self::build(authorities.map(|own| Arc::new(ServerCheck::full(own)) as _), options, None)
-    }
-
-    /// A client for URLs that strangers have chosen. It connects only to addresses that
-    /// `is_allowed` accepts, uses no proxy, and reads little more than the head of an answer.
-    ///
-    /// # Errors
-    /// If TLS cannot be set up.
-    pub fn restricted(
-        options: &HttpOptions,
-        is_allowed: fn(IpAddr) -> bool,
-    ) -> Result<Self, rustls::Error> {
-        Self::build(None, options, Some(is_allowed))
-    }
-
-    /// A restricted client that trusts these authorities in addition to those of browsers.
-    pub fn restricted_also_trusting(
-        authorities: Authorities,
-        options: &HttpOptions,
-        is_allowed: fn(IpAddr) -> bool,
-    ) -> Result<Self, rustls::Error> {
-        let own =
-            Self::build(Some(Arc::new(ServerCheck::full(authorities))), options, Some(is_allowed))?;
-        Ok(own.with_fallback(Self::restricted(options, is_allowed)?))
+        Self::build(authorities.map(|own| Arc::new(ServerCheck::full(own)) as _), options)
     }
 
     /// Lets `fallback` reach the servers whose authority this client does not know. That costs a
@@ -232,26 +208,13 @@ impl HttpClient {
     fn build(
         check: Option<Arc<dyn ServerCertVerifier>>,
         options: &HttpOptions,
-        is_allowed: Option<fn(IpAddr) -> bool>,
     ) -> Result<Self, rustls::Error> {
         let proxies = options.uses_proxy.then(|| Arc::new(Matcher::from_env()));
-        let tls = ClientConfig::builder_with_provider(crate::tls::provider())
-            .with_safe_default_protocol_versions()?;
-        let tls = match check {
-            None => tls.with_webpki_roots().with_no_client_auth(),
-            Some(check) => {
-                let tls = tls.dangerous().with_custom_certificate_verifier(check);
-                let mut tls = tls.with_no_client_auth();
-                // A resumed session would outlive its authority.
-                tls.resumption = rustls::client::Resumption::disabled();
-                tls
-            }
-        };
         let connector = HttpsConnectorBuilder::new()
-            .with_tls_config(tls)
+            .with_tls_config(tls_config(check)?)
             .https_or_http()
             .enable_http1()
-            .wrap_connector(Dialler::new(options.connect_timeout, proxies, is_allowed));
+            .wrap_connector(Dialler::new(options.connect_timeout, proxies));
         let client = |idle_connections_max| {
             Client::builder(TokioExecutor::new())
                 .pool_timer(TokioTimer::new())
@@ -261,12 +224,10 @@ impl HttpClient {
                 .http1_max_headers(HEADERS_MAX)
                 .build(connector.clone())
         };
-        let names_remedies = is_allowed.is_none();
         Ok(Self {
             pooled: client(options.idle_connections_max),
             unpooled: client(0),
             answer_bytes_max: options.answer_bytes_max,
-            names_remedies,
             fallback: None,
         })
     }
@@ -319,7 +280,7 @@ impl HttpClient {
         Box::pin(async move {
             client.request(request).await.map_err(|error| {
                 let (text, cause) = (causes(&error), Cause::from_error(&error));
-                match find_source(&error).and_then(remedy).filter(|_| self.names_remedies) {
+                match find_source(&error).and_then(remedy) {
                     _ if !error.is_connect() => ExchangeError::Unknown(text, cause),
                     Some(remedy) => ExchangeError::NotSent(format!("{text}; {remedy}"), cause),
                     None => ExchangeError::NotSent(text, cause),
@@ -343,6 +304,22 @@ impl HttpClient {
         })?;
         Ok(Response::from_parts(parts, body.to_bytes()))
     }
+}
+
+/// Without a check of its own, it trusts the authorities of browsers.
+fn tls_config(check: Option<Arc<dyn ServerCertVerifier>>) -> Result<ClientConfig, rustls::Error> {
+    let tls = ClientConfig::builder_with_provider(crate::tls::provider())
+        .with_safe_default_protocol_versions()?;
+    Ok(match check {
+        None => tls.with_webpki_roots().with_no_client_auth(),
+        Some(check) => {
+            let tls = tls.dangerous().with_custom_certificate_verifier(check);
+            let mut tls = tls.with_no_client_auth();
+            // A resumed session would outlive its authority.
+            tls.resumption = rustls::client::Resumption::disabled();
+            tls
+        }
+    })
 }
 
 async fn within<T>(
@@ -377,7 +354,6 @@ fn causes(error: &dyn Error) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
     use tokio::net::TcpListener;
 
     #[tokio::test]
@@ -398,52 +374,6 @@ mod tests {
         drop(listener);
         let refused = call(Duration::from_secs(10)).await;
         assert!(matches!(refused, Err(ExchangeError::NotSent(..))), "{refused:?}");
-    }
-
-    #[tokio::test]
-    async fn a_restricted_client_connects_to_no_address_that_is_not_allowed() {
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let port = listener.local_addr().unwrap().port();
-        let options = HttpOptions {
-            connect_timeout: Duration::from_secs(10),
-            idle_connections_max: 0,
-            answer_bytes_max: 8,
-            uses_proxy: true,
-        };
-        let call = async |host: &str, is_allowed: fn(IpAddr) -> bool, limit_ms| {
-            let client = HttpClient::restricted(&options, is_allowed).unwrap();
-            let request = Request::get(format!("http://{host}:{port}")).body(Bytes::new()).unwrap();
-            client.exchange(request, Duration::from_millis(limit_ms)).await.unwrap_err()
-        };
-        for host in ["127.0.0.1", "localhost", "[::ffff:127.0.0.1]"] {
-            let refused = call(host, |ip| !ip.to_canonical().is_loopback(), 30_000).await;
-            assert!(refused.reason().contains("may connect"), "{host}: {refused}");
-        }
-        // The system accepts the connection, and no one answers.
-        let late = call("127.0.0.1", |ip| ip.is_loopback(), 50).await;
-        assert!(matches!(late, ExchangeError::Late(_)), "{late}");
-    }
-
-    #[tokio::test]
-    async fn a_restricted_client_does_not_read_interim_answers_without_end() {
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let url = format!("http://{}", listener.local_addr().unwrap());
-        let options = HttpOptions {
-            connect_timeout: Duration::from_secs(10),
-            idle_connections_max: 0,
-            answer_bytes_max: 0,
-            uses_proxy: false,
-        };
-        let client = HttpClient::restricted(&options, |_| true).unwrap();
-        let server = tokio::spawn(async move {
-            let mut stream = listener.accept().await.unwrap().0;
-            BufReader::new(&mut stream).read_line(&mut String::new()).await.unwrap();
-            while stream.write_all(b"HTTP/1.1 100 Continue\r\n\r\n").await.is_ok() {}
-        });
-        let request = Request::get(url).body(Bytes::new()).unwrap();
-        let refused = client.begin(request, Duration::from_secs(30)).await.unwrap_err();
-        assert!(refused.reason().contains("too long"), "{refused}");
-        server.await.unwrap();
     }
 
     #[test]

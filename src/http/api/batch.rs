@@ -1,35 +1,24 @@
-//! Several tasks in one request: `POST /api/v1/tasks/batch` submits them together, and
-//! `POST /api/v1/tasks/results` shows how they ended.
+//! `POST /api/v1/tasks/batch`: several submissions in one request.
 
 use super::call::{ApiResult, Call};
-use super::page::{Page, requested_bytes};
 use super::tasks::submission::Validate as _;
 use super::tasks::submission::{LEAVES_MAX, decode_merkle};
-use super::tasks::{REPLAYED, SubmitStatus, commit_index_header, idempotency_key, task_id};
+use super::tasks::{REPLAYED, SubmitStatus, commit_index_header, idempotency_key};
 use crate::access::count_submissions;
-use crate::api::tasks::document::result_document;
 use crate::problem::{FieldError, Problem, ProblemCode};
-use crate::request::{
-    Fields, FromFields as _, Json, Query, offload, parse_verbatim, party_of, read_body, text,
-};
+use crate::request::{Fields, FromFields as _, Json, parse_verbatim, read_body, span_of, text};
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use actix_web::web::Payload;
-use serde::Serialize;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Duration;
 use utoipa::ToSchema;
 use zkpnet_actors::coordinator::intake::{Batch, BatchRefusal, ProofRequest, RequestInput};
-use zkpnet_actors::coordinator::tasks::{GetResults, Statement};
-use zkpnet_api::{CommonOptions, ProveRequest, TaskDocument};
-use zkpnet_config::parse_duration;
-use zkpnet_ledger::{IdempotencyKey, Policy, TaskId, TaskOptions};
+use zkpnet_actors::coordinator::tasks::Statement;
+use zkpnet_api::{CommonOptions, ProveRequest};
+use zkpnet_ledger::{IdempotencyKey, Policy, TaskOptions};
 use zkpnet_macros::{api_request, api_response};
 use zkpnet_proof::catalog;
-
-/// How many results one request can ask for.
-const RESULTS_MAX: usize = 100;
 
 /// Several submissions.
 #[api_request]
@@ -137,7 +126,8 @@ pub(crate) async fn submit(call: Call, payload: Payload) -> ApiResult {
     let batch = Batch { requests: orders, idempotency_key };
     let new = call.intake().earlier_of(&batch).await.iter().filter(|it| it.is_none()).count();
     count_submissions(&call.request, &call.state, &call.caller, new as u64)?;
-    let receipt = call.intake().submit(&batch, None).await.map_err(|refusal| match refusal {
+    let submitted = call.intake().submit(&batch, span_of(&call.request)).await;
+    let receipt = submitted.map_err(|refusal| match refusal {
         BatchRefusal::Whole(error) => error.into(),
         BatchRefusal::Requests(all) => together(
             all.into_iter()
@@ -267,117 +257,6 @@ fn at(place: usize, problem: Problem) -> Problem {
     let reason = named.and_then(|named| problem.detail.strip_prefix(named)?.strip_prefix(": "));
     let detail = format!("{field}: {}", reason.unwrap_or(&problem.detail));
     Problem { field: Some(field), detail, ..problem }
-}
-
-/// Which tasks to show.
-#[api_request]
-#[serde(deny_unknown_fields)]
-pub(super) struct ResultsRequest {
-    /// The ids of 1 to 100 tasks.
-    #[schema(value_type = Vec<String>, min_items = 1, max_items = 100, format = Uuid)]
-    task_ids: Vec<Json>,
-}
-
-/// The results of several tasks.
-#[api_response(as = ResultsAnswer)]
-pub(super) struct ResultsResponse {
-    /// Whether all tasks have ended.
-    status: ResultsStatus,
-    /// The tasks in the order of the request, with their proofs.
-    tasks: Vec<TaskDocument>,
-    /// Send this as `cursor` to get the next page. Absent on the last page. Only requests with
-    /// `Accept: application/json; pages=true` get pages.
-    next_cursor: Option<String>,
-    /// The ids of tasks that do not exist, or belong to another tenant.
-    #[schema(format = Uuid)]
-    unknown: Vec<String>,
-}
-
-/// Whether all tasks have ended.
-#[derive(Serialize, ToSchema)]
-#[serde(rename_all = "snake_case")]
-pub(super) enum ResultsStatus {
-    /// A task waits or is being proved. Gateways continue to wait after such an answer.
-    InProgress,
-    /// Every task is completed, has failed or was cancelled.
-    Finished,
-}
-
-/// Get the results of several tasks
-#[utoipa::path(
-    post, path = "/api/v1/tasks/results", tag = "tasks", operation_id = "getResults",
-    request_body = ResultsRequest,
-    params(
-        ("wait" = Option<String>, Query,
-            description = "Hold the request until all tasks have ended, for at most this long: \
-                           `500ms`, `30s`, `1m`. Cut to the server's limit",
-            example = "30s"),
-        ("cursor" = Option<String>, Query,
-            description = "`next_cursor` of the previous page, with the same ids. `status` and \
-                           `unknown` cover all ids on every page")
-    ),
-    responses(
-        (status = 200, description = "The tasks that are known", body = ResultsResponse),
-        (status = 400, description = "A field or parameter is wrong"),
-        (status = 503, description = "There is no leader, or too much at once")
-    )
-)]
-pub(crate) async fn results(call: Call, payload: Payload) -> ApiResult {
-    let mut query = Query::of(&call.request, &["wait", "cursor"])?;
-    let wait = query.take_as("wait", parse_duration)?;
-    let limit = wait.unwrap_or_default().min(call.limits.wait_max);
-    let tasks = call.read_json(payload, decode_ids).await?;
-    let first = query.take_as("cursor", |text| {
-        let place = text.parse().ok().filter(|place| *place < tasks.len());
-        place.ok_or("is not a cursor of these ids; begin again without one")
-    })?;
-    let (tenant, state) = (call.caller.tenant, call.state.clone());
-    let get = |limit| GetResults { tenant, tasks: tasks.clone(), limit };
-    let views = tokio::select! {
-        biased;
-        views = state.tasks.results(get(limit)) => views?,
-        // Waiting requests must not delay the shutdown.
-        () = state.readiness.until_draining() => state.tasks.results(get(Duration::ZERO)).await?,
-    };
-    let known: BTreeMap<_, _> = views.into_iter().map(|view| (view.task.id, view)).collect();
-    let unknown = tasks.iter().filter(|task| !known.contains_key(*task));
-    let unknown = unknown.map(TaskId::to_string).collect();
-    let has_open = known.values().any(|view| view.task.is_open());
-    let bytes_max = requested_bytes(&call.request);
-    // Decoding a hundred proofs would delay the other clients of this thread.
-    let show = move || {
-        let document = |(place, task)| Some((place, result_document(&state, known.get(task)?)));
-        let rest = tasks.iter().enumerate().skip(first.unwrap_or(0));
-        let mut page = Page::new(bytes_max);
-        let next = page.fill(rest.filter_map(document));
-        (page.items, next)
-    };
-    let (documents, next) = offload(&call.limits, party_of(&call.request), show).await?;
-    for document in documents.iter().filter(|document| document.proof.is_some()) {
-        call.state.tasks.note_received(task_id(&document.task_id)?);
-    }
-    Ok(HttpResponse::Ok().json(ResultsResponse {
-        success: true,
-        status: if has_open { ResultsStatus::InProgress } else { ResultsStatus::Finished },
-        tasks: documents,
-        next_cursor: next.map(|place| place.to_string()),
-        unknown,
-        request_id: call.id.0,
-    }))
-}
-
-fn decode_ids(body: Json) -> Result<Vec<TaskId>, FieldError> {
-    let ids = ResultsRequest::from_body(body)?.task_ids;
-    if !(1..=RESULTS_MAX).contains(&ids.len()) {
-        let reason = format!("must have 1 to {RESULTS_MAX} elements, got {}", ids.len());
-        return Err(FieldError::new("task_ids", reason));
-    }
-    let decode = |(place, json)| {
-        let field = format!("task_ids[{place}]");
-        let wrong = |_| FieldError::new(&field, "must be a UUID, as returned by the submission");
-        task_id(&text(&field, json)?).map_err(wrong)
-    };
-    ids.into_iter().enumerate().map(decode).collect()
 }
 
 #[cfg(test)]

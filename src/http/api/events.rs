@@ -248,10 +248,8 @@ impl Stream {
 
     /// Returns false if the filter leaves the change out.
     fn show(&mut self, change: &TaskChange) -> bool {
-        let (filter, labels) = (&self.filter, self.changes.labels(change));
-        let is_wanted = filter.status.is_none_or(|it| it == change.status)
-            && filter.circuit.as_ref().is_none_or(|it| *it == change.circuit)
-            && labels.include(&filter.labels);
+        let labels = self.changes.labels(change);
+        let is_wanted = self.filter.admits(change.status, &change.circuit, &labels);
         if is_wanted {
             self.add(
                 change.id,

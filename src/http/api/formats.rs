@@ -146,7 +146,7 @@ fn outline(key: &Circuit) -> KeyPoints {
     }
 }
 
-fn forgery_warning(key: &Circuit) -> Option<String> {
+pub(super) fn forgery_warning(key: &Circuit) -> Option<String> {
     let warning = "this is a dev key: anyone who controlled the machine that made it can forge \
                    proofs, and with a test key, anyone can";
     is_dev(key).then(|| warning.to_owned())

@@ -14,7 +14,7 @@ use actix_web::web::Path;
 use std::sync::Arc;
 use zkpnet_actors::coordinator::raft_node::Consistency;
 use zkpnet_actors::coordinator::tasks::{GetTask, TaskView};
-use zkpnet_api::{ExportResponse, ProofFormat};
+use zkpnet_api::{ExportResponse, ExportedProof, ProofFormat};
 use zkpnet_circom::{Curve, ProofPoints};
 use zkpnet_export::{arkworks, evm, gnark, snarkjs};
 use zkpnet_groth16::circom::{Proof, Verifier};
@@ -83,48 +83,47 @@ pub(crate) async fn export_proof(call: Call, path: Path<String>) -> ApiResult {
         let detail = format!("the task has no proof: it is {status}");
         return Err(Problem::new(ProblemCode::NoProof, detail));
     };
-    let snarkjs_arguments = (matches!(format, Format::Evm) && key.curve() == Curve::Bn254)
-        .then(|| ContractCall::with_points(&proof, &signals).arguments);
-    let contract_call = match format {
-        Format::Evm | Format::EvmGeneral => Some(ContractCall::with_bytes(&proof, &signals)),
-        Format::EvmSnarkjs => Some(ContractCall::with_points(&proof, &signals)),
-        Format::Snarkjs | Format::Arkworks | Format::Gnark => None,
-    };
-    let (abi, arguments) = contract_call.map(|call| (call.abi, call.arguments)).unzip();
-    let form = arkworks::Form::Compressed;
-    let signals_json = || json(&snarkjs::public_json(&signals));
-    let (proof, public_signals, calldata) = match format {
-        Format::Snarkjs => (json(&snarkjs::proof_json(&proof)), signals_json(), None),
-        Format::Arkworks => (
-            hex::encode(arkworks::proof(&proof, form)).into(),
-            hex::encode(arkworks::public_inputs(&signals)).into(),
-            None,
-        ),
-        Format::Gnark => (
-            hex::encode(gnark::proof(&proof)).into(),
-            hex::encode(gnark::public_witness(&signals)).into(),
-            None,
-        ),
-        Format::Evm | Format::EvmGeneral => {
-            let calldata = prefixed(&evm::calldata(&proof, &signals));
-            (hex::encode(evm::proof(&proof)).into(), signals_json(), Some(calldata))
-        }
-        Format::EvmSnarkjs => (hex::encode(evm::proof(&proof)).into(), signals_json(), None),
-    };
     let verifying_key = format.verifying_key(key.points(), &registered, dev_key)?;
     super::tasks::note_received(&call.request, &call.state, &view);
     Ok(HttpResponse::Ok().json(ExportResponse {
         success: true,
         format: name.to_owned(),
         curve: key.curve().as_str().to_owned(),
-        proof,
-        public_signals,
+        exported: exported(format, &proof, &signals),
         verifying_key,
-        calldata,
-        abi,
-        arguments,
-        snarkjs_arguments,
         warnings: format.warnings(key.points(), &registered),
         request_id: call.id.0,
     }))
+}
+
+pub(super) fn exported(format: Format, proof: &ProofPoints, signals: &[[u8; 32]]) -> ExportedProof {
+    let snarkjs_arguments = (matches!(format, Format::Evm) && proof.curve == Curve::Bn254)
+        .then(|| ContractCall::with_points(proof, signals).arguments);
+    let contract_call = match format {
+        Format::Evm | Format::EvmGeneral => Some(ContractCall::with_bytes(proof, signals)),
+        Format::EvmSnarkjs => Some(ContractCall::with_points(proof, signals)),
+        Format::Snarkjs | Format::Arkworks | Format::Gnark => None,
+    };
+    let (abi, arguments) = contract_call.map(|call| (call.abi, call.arguments)).unzip();
+    let form = arkworks::Form::Compressed;
+    let signals_json = || json(&snarkjs::public_json(signals));
+    let (proof, public_signals, calldata) = match format {
+        Format::Snarkjs => (json(&snarkjs::proof_json(proof)), signals_json(), None),
+        Format::Arkworks => (
+            hex::encode(arkworks::proof(proof, form)).into(),
+            hex::encode(arkworks::public_inputs(signals)).into(),
+            None,
+        ),
+        Format::Gnark => (
+            hex::encode(gnark::proof(proof)).into(),
+            hex::encode(gnark::public_witness(signals)).into(),
+            None,
+        ),
+        Format::Evm | Format::EvmGeneral => {
+            let calldata = prefixed(&evm::calldata(proof, signals));
+            (hex::encode(evm::proof(proof)).into(), signals_json(), Some(calldata))
+        }
+        Format::EvmSnarkjs => (hex::encode(evm::proof(proof)).into(), signals_json(), None),
+    };
+    ExportedProof { proof, public_signals, calldata, abi, arguments, snarkjs_arguments }
 }

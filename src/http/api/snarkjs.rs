@@ -32,11 +32,14 @@ pub(super) struct SnarkjsKey {
     ic: Vec<Vec<String>>,
 }
 
-/// Converts a completed task's proof. Its length tells the curve, so no key is read. Returns
-/// `None` if the bytes are not a proof, which the check before completion excludes.
+/// Reads a completed task's proof. Its length tells the curve, so no key is read. Returns `None` if
+/// the bytes are not a proof, which the check before completion excludes.
+pub(super) fn stored_proof(proof: &[u8]) -> Option<Proof> {
+    Curve::ALL.into_iter().find_map(|curve| Proof::from_bytes(curve, proof).ok())
+}
+
 pub(super) fn snarkjs_result(task: &Task, proof: &[u8]) -> Option<SnarkjsResult> {
-    let read = |curve| Proof::from_bytes(curve, proof).ok();
-    let points = Curve::ALL.into_iter().find_map(read)?.points();
+    let points = stored_proof(proof)?.points();
     Some(SnarkjsResult {
         proof: serde_json::from_str(&snarkjs::proof_json(&points)).ok()?,
         public_signals: decimal(task.public_inputs.iter().map(|input| &input.0)),

@@ -1,11 +1,13 @@
 //! Webhooks: `/api/v1/webhooks`.
 
 use super::call::{ApiResult, Call};
+use super::tasks::document::meta;
+use super::tasks::submission::decode_labels;
 use super::tasks::{REPLAYED, idempotency_key};
 use super::webhook_bodies::kind;
 use crate::access::{Caller, parse_id};
 use crate::problem::{FieldError, Problem};
-use crate::request::{FromFields as _, Json, Query, RequestId, read_empty_body, rfc3339};
+use crate::request::{FromFields as _, Query, RequestId, read_empty_body, rfc3339};
 use crate::state::AppState;
 use actix_web::HttpResponse;
 use actix_web::web::{Path, Payload};
@@ -17,7 +19,8 @@ use zkpnet_api::{
     NewWebhookResponse, WebhookDocument, WebhookListResponse,
 };
 use zkpnet_ledger::{
-    Delivery, KeyId, Ledger, MessageId, Rejection, SendResult, TaskStatus, Webhook, WebhookId,
+    Delivery, KeyId, Ledger, MessageId, Rejection, SendResult, TaskFilter, TaskStatus, Webhook,
+    WebhookId,
 };
 
 /// The ends of tasks that can cause a message.
@@ -27,11 +30,13 @@ const DELIVERIES_SHOWN_MAX: usize = 100;
 /// How many messages are examined for one answer. The ledger waits meanwhile.
 const DELIVERIES_SCANNED_MAX: usize = 10_000;
 
-fn webhook_document(webhook: &Webhook) -> WebhookDocument {
+fn webhook_document(webhook: &Webhook, filter: Option<&TaskFilter>) -> WebhookDocument {
     WebhookDocument {
         id: id_text(webhook.id),
         url: webhook.url.to_string(),
         events: webhook.events.iter().map(|event| event.as_str().to_owned()).collect(),
+        circuit: filter.and_then(|filter| Some(filter.circuit.as_ref()?.name().to_owned())),
+        meta: filter.map(|filter| meta(&filter.labels)).unwrap_or_default(),
         status: if webhook.is_disabled { "disabled" } else { "enabled" }.to_owned(),
         dropped: webhook.dropped,
         created_at: rfc3339(webhook.created_at),
@@ -55,10 +60,11 @@ fn webhooks_of(caller: Caller, state: &AppState) -> TenantWebhooks<'_> {
 
 fn with_secret(
     webhook: &Webhook,
+    filter: &TaskFilter,
     secret: &str,
     RequestId(request_id): RequestId,
 ) -> NewWebhookResponse {
-    let (secret, document) = (secret.to_owned(), webhook_document(webhook));
+    let (secret, document) = (secret.to_owned(), webhook_document(webhook, Some(filter)));
     NewWebhookResponse { success: true, secret, document, request_id }
 }
 
@@ -72,7 +78,8 @@ fn with_secret(
 )]
 pub(crate) async fn list(call: Call) -> ApiResult {
     let read = |ledger: &Ledger| -> Vec<WebhookDocument> {
-        ledger.webhooks_of(call.caller.tenant).map(webhook_document).collect()
+        let document = |webhook| webhook_document(webhook, ledger.webhook_filter(webhook));
+        ledger.webhooks_of(call.caller.tenant).map(document).collect()
     };
     let response =
         webhooks_of(call.caller, &call.state).raft.query(read, Consistency::Linearizable).await;
@@ -84,9 +91,8 @@ pub(crate) async fn list(call: Call) -> ApiResult {
     }))
 }
 
-fn decode_webhook(body: Json) -> Result<(String, Vec<TaskStatus>), FieldError> {
-    let NewWebhookRequest { url, events } = NewWebhookRequest::from_body(body)?;
-    let Some(names) = events else { return Ok((url, EVENTS.to_vec())) };
+fn decode_events(names: Option<Vec<String>>) -> Result<Vec<TaskStatus>, FieldError> {
+    let Some(names) = names else { return Ok(EVENTS.to_vec()) };
     let wrong = || FieldError::new("events", "must have some of completed, failed and cancelled");
     let mut events = Vec::new();
     for name in &names {
@@ -97,13 +103,13 @@ fn decode_webhook(body: Json) -> Result<(String, Vec<TaskStatus>), FieldError> {
             events.push(event);
         }
     }
-    if events.is_empty() { Err(wrong()) } else { Ok((url, events)) }
+    if events.is_empty() { Err(wrong()) } else { Ok(events) }
 }
 
 /// Add a webhook
 ///
-/// From now on, the URL gets a message whenever a task of the tenant ends. The messages follow
-/// Standard Webhooks 1.0.0. Their body is a `WebhookMessage`.
+/// From now on, the URL gets a message whenever a task of the tenant ends that has the `circuit`
+/// and the labels. The messages follow Standard Webhooks 1.0.0. Their body is a `WebhookMessage`.
 #[utoipa::path(
     post, path = "/api/v1/webhooks", tag = "webhooks", operation_id = "addWebhook",
     request_body = NewWebhookRequest,
@@ -121,14 +127,20 @@ fn decode_webhook(body: Json) -> Result<(String, Vec<TaskStatus>), FieldError> {
     )
 )]
 pub(crate) async fn add(call: Call, payload: Payload) -> ApiResult {
-    let (url, events) = call.read_json(payload, decode_webhook).await?;
+    let NewWebhookRequest { url, events, circuit, meta } =
+        call.read_json(payload, NewWebhookRequest::from_body).await?;
+    let events = decode_events(events)?;
+    let circuit = circuit.map(|name| call.caller.circuit(&name)).transpose();
+    let circuit = circuit.map_err(|error| Problem::field("circuit", error.to_string()))?;
+    let filter = TaskFilter { circuit, labels: decode_labels(meta)?, ..TaskFilter::default() };
     let key = idempotency_key(call.request.headers())?;
-    let added = webhooks_of(call.caller, &call.state).add(url, events, key.as_ref()).await?;
+    let added =
+        webhooks_of(call.caller, &call.state).add(url, events, &filter, key.as_ref()).await?;
     let mut response = HttpResponse::Created();
     if added.is_replay {
         response.insert_header(REPLAYED);
     }
-    Ok(response.json(with_secret(&added.webhook, &added.secret, call.id)))
+    Ok(response.json(with_secret(&added.webhook, &filter, &added.secret, call.id)))
 }
 
 /// Remove a webhook
@@ -165,8 +177,10 @@ pub(crate) async fn remove(call: Call, path: Path<String>) -> ApiResult {
 pub(crate) async fn rotate(call: Call, payload: Payload, path: Path<String>) -> ApiResult {
     read_empty_body(&call.request, payload, &call.limits).await?;
     let webhook = webhook_id(&path)?;
-    let (webhook, secret) = webhooks_of(call.caller, &call.state).rotate(webhook).await?;
-    Ok(HttpResponse::Created().json(with_secret(&webhook, &secret, call.id)))
+    let webhooks = webhooks_of(call.caller, &call.state);
+    let (webhook, secret) = webhooks.rotate(webhook).await?;
+    let filter = webhooks.filter_of(&webhook);
+    Ok(HttpResponse::Created().json(with_secret(&webhook, &filter, &secret, call.id)))
 }
 
 fn delivery_document(delivery: &Delivery) -> DeliveryDocument {

@@ -20,6 +20,7 @@ mod circuit_versions;
 mod coordinators;
 mod headline;
 mod history;
+mod job_summary;
 mod login;
 mod overview;
 mod plot;

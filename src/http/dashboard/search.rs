@@ -6,7 +6,8 @@ use crate::api::tasks::scan::{scan, short_id};
 use crate::problem::Problem;
 use crate::state::AppState;
 use serde_json::json;
-use zkpnet_actors::coordinator::tasks::{ListTasks, TaskList};
+use std::time::Duration;
+use zkpnet_actors::coordinator::tasks::{JobCounts, ListTasks, TaskList};
 use zkpnet_circom::Curve;
 use zkpnet_export::snarkjs;
 use zkpnet_ledger::{Digest, Labels, Task, TaskFilter, TaskState};
@@ -41,9 +42,27 @@ pub(super) async fn search(
 
 /// The list of the tasks with this name and value. `None` if these cannot be a label.
 fn with_label(list: &ListTasks, label: Option<(&str, &str)>) -> Option<ListTasks> {
-    let ((name, value), mut labels) = (label?, Labels::default());
-    labels.insert(name.trim(), value.trim()).ok()?;
+    let labels = labels_of(label?)?;
     Some(ListTasks { filter: TaskFilter { labels, ..list.filter.clone() }, ..list.clone() })
+}
+
+fn labels_of((name, value): (&str, &str)) -> Option<Labels> {
+    let mut labels = Labels::default();
+    labels.insert(name.trim(), value.trim()).ok()?;
+    Some(labels)
+}
+
+/// The counts of the job that the text names, as `job=7` or as the pages show it: `job 7`.
+pub(super) async fn job_counts(
+    state: &AppState,
+    list: &ListTasks,
+    text: &str,
+) -> Option<JobCounts> {
+    let labels = labels_of(text.split_once('=').or_else(|| text.split_once(char::is_whitespace))?)?;
+    let circuit = list.filter.circuit.clone();
+    let filter = TaskFilter { labels, circuit, ..TaskFilter::default() };
+    let counts = state.tasks.count_job(list.tenant, &filter, Duration::ZERO).await.ok()?;
+    (counts.total() > 0).then_some(counts)
 }
 
 struct Term {

@@ -1,7 +1,8 @@
 //! The list of tasks, with filters that are kept in the address.
 
 use super::circuit_names::{CircuitNames, first_step};
-use super::search::search;
+use super::job_summary::job_summary;
+use super::search::{job_counts, search};
 use super::timeline::{Part, Timeline};
 use super::words::{ago, attempt_end, count, exact_duration, failure_text, sentence, status_word};
 use super::{Section, Viewer, copy_button, page};
@@ -121,6 +122,7 @@ pub(crate) async fn list(
     let before = before.map_err(|error| Problem::field("cursor", error.to_string()))?;
     let tenant = reader.tenant;
     let list = ListTasks { tenant, filter: filter.clone(), before, limit: PAGE_TASKS, consistency };
+    let counts = job_counts(&state, &list, &wanted.find).await;
     let found = search(&state, list, &wanted.find).await?;
     if let [task] = found.tasks.as_slice()
         && short_id(task.id).eq_ignore_ascii_case(&wanted.find)
@@ -135,6 +137,7 @@ pub(crate) async fn list(
     wanted.since = filter.since.map(|since| since.0.to_string()).unwrap_or_default();
     let main = html! {
         (filters)
+        @if let Some(counts) = &counts { (job_summary(counts, now)) }
         section #tasks { (tasks) }
         @if can_change { (chosen()) }
         nav.pages aria-label="Pages of the list" {

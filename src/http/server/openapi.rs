@@ -6,9 +6,9 @@
 
 use crate::access::{Permission, rule};
 use crate::api::{
-    backup, batch, circuits, cluster, events, files, health, iden3, input, key_check, keys, merkle,
-    preparation, proofs, prove, replace_key, sindri, tasks, tenants, uploads, usage, user_circuits,
-    verify, versions, webhooks, workers,
+    backup, batch, circuits, cluster, events, files, health, iden3, input, jobs, key_check, keys,
+    merkle, preparation, proofs, prove, replace_key, results, sindri, tasks, tenants, uploads,
+    usage, user_circuits, verify, versions, webhooks, workers,
 };
 use crate::auth::browser::wants_page;
 use crate::dashboard;
@@ -36,7 +36,11 @@ use utoipa::{Modify, OpenApi};
         tasks::delete,
         tasks::retry,
         batch::submit,
-        batch::results,
+        results::by_id,
+        results::by_label,
+        jobs::count,
+        jobs::cancel,
+        jobs::delete,
         tasks::explain::get,
         events::follow_tasks,
         events::follow_task,

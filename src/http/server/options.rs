@@ -23,7 +23,9 @@ const OPTION_HEADERS: [&str; 3] = ["Content-Range", "If-Match", "X-Commit-Index"
 const IDEMPOTENCY_KEY: &str = "Idempotency-Key";
 /// Writes with POST whose repetition has no further effect. They need not read an idempotency key
 /// to obey it.
-const IDEMPOTENT: [&str; 7] = [
+const IDEMPOTENT: [&str; 9] = [
+    "/api/v1/tasks/cancel",
+    "/api/v1/tasks/delete",
     "/api/v1/tasks/{id}/cancel",
     "/api/v1/circuits",
     "/api/v1/circuits/{id}/check",

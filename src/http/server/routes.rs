@@ -6,9 +6,9 @@
 use super::openapi::{first_page, openapi};
 use crate::access::INPUT_PATH;
 use crate::api::{
-    audit, backup, batch, circuits, cluster, events, files, health, iden3, input, key_check, keys,
-    merkle, preparation, proofs, prove, replace_key, sindri, tasks, tenants, uploads, usage,
-    user_circuits, verify, versions, webhooks, workers,
+    audit, backup, batch, circuits, cluster, events, files, health, iden3, input, jobs, key_check,
+    keys, merkle, preparation, proofs, prove, replace_key, results, sindri, tasks, tenants,
+    uploads, usage, user_circuits, verify, versions, webhooks, workers,
 };
 use crate::dashboard;
 use crate::problem::{Problem, ProblemCode};
@@ -177,7 +177,14 @@ fn configure_tasks(config: &mut web::ServiceConfig) {
         .service(get("/api/v1/tasks", tasks::read::list))
         .service(post("/api/v1/tasks/merkle", tasks::submit_merkle))
         .service(post("/api/v1/tasks/batch", batch::submit))
-        .service(post("/api/v1/tasks/results", batch::results))
+        .service(
+            get("/api/v1/tasks/results", results::by_label)
+                .route(web::post().to(results::by_id))
+                .default_service(allow("GET, HEAD, POST")),
+        )
+        .service(get("/api/v1/tasks/count", jobs::count))
+        .service(post("/api/v1/tasks/cancel", jobs::cancel))
+        .service(post("/api/v1/tasks/delete", jobs::delete))
         .service(
             get("/api/v1/tasks/{id}", tasks::read::get)
                 .route(web::delete().to(tasks::delete))

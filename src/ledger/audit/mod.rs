@@ -4,6 +4,7 @@
 //! `subject` before and after it, and stores the difference in the same log entry. So a refused
 //! command leaves no entry, and neither does one that changes nothing. `shelves` bounds the record.
 
+mod jobs;
 mod objects;
 mod shelves;
 mod subject;
@@ -20,6 +21,7 @@ use crate::outcome::{Decision, Effects, Event, Rejection, Reply, require};
 use crate::record::RecordKey;
 use crate::state::Ledger;
 use objects::Description;
+use subject::Subject;
 
 impl Ledger {
     pub(crate) fn execute_audited(
@@ -40,17 +42,22 @@ impl Ledger {
         });
         let before = self.describe(&subject);
         let reply = self.execute(term, command, effects)?;
-        for Difference { object, action, changes } in differences(&before, &self.describe(&subject))
+        let entry_of = |Difference { object, action, changes }, number| AuditEntry {
+            number,
+            at,
+            author: author.cloned(),
+            key_name: key_name.clone(),
+            object,
+            action,
+            changes,
+        };
+        if let (Subject::Job(..), Reply::Affected(deleted @ 1..)) = (&subject, &reply)
+            && let Some(removal) = difference(before.first(), None)
         {
-            let entry = AuditEntry {
-                number: self.audit.next_number(),
-                at,
-                author: author.cloned(),
-                key_name: key_name.clone(),
-                object,
-                action,
-                changes,
-            };
+            self.note_job_deletion(entry_of(removal, self.audit.next_number()), *deleted, effects);
+        }
+        for difference in differences(&before, &self.describe(&subject)) {
+            let entry = entry_of(difference, self.audit.next_number());
             effects.events.push(Event::Audited(Box::new(entry.clone())));
             self.add_audit_entry(entry, effects);
         }

@@ -1,4 +1,5 @@
-//! The audited fields of each kind of object. Secrets, labels and inputs must never be among them.
+//! The audited fields of each kind of object. Secrets and inputs must never be among them, nor the
+//! labels of a task. A label appears only where a request has selected tasks by it.
 //!
 //! The entries are replicated, so a change of these fields needs a new version of the rules.
 
@@ -7,6 +8,7 @@ use crate::audit_record::{AuditValue, AuditedObject, ObjectKind};
 use crate::blob_records::PreparationState;
 use crate::digest::Digest;
 use crate::ids::{CircuitId, KeyId, TaskId, TenantId, WebhookId};
+use crate::labels::Labels;
 use crate::record::{CheckInputs, Quota, Tenant};
 use crate::state::Ledger;
 use crate::task::Task;
@@ -70,6 +72,9 @@ impl Ledger {
             Subject::Webhook(tenant, id) => self.describe_webhook(tenant, id),
             Subject::Member(number) => self.describe_member(number),
             Subject::Task(tenant, id) => self.describe_task(tenant, id),
+            Subject::Job(tenant, labels) => {
+                self.object(tenant, ObjectKind::Task, &bounded(&labels_text(labels)))
+            }
         })
     }
 
@@ -139,11 +144,15 @@ impl Ledger {
     fn describe_webhook(&self, tenant: TenantId, id: WebhookId) -> Option<Description> {
         let webhook = self.webhook(tenant, id)?;
         let events: Vec<&str> = webhook.events.iter().map(|event| event.as_str()).collect();
+        let filter = self.webhook_filter(webhook);
+        let labels = filter.map(|filter| &filter.labels);
         // A hash of the ciphertext shows a rotation, and says nothing about the secret.
         let secret = webhook.secrets.first().map(|secret| fingerprint(&secret.sealed));
         let described = (self.object(tenant, ObjectKind::Webhook, &format!("{:016x}", id.0))?)
             .named(&server_of(&webhook.url))
             .with("events", events.join(" "))
+            .with_some("circuit", filter.and_then(|filter| Some(filter.circuit.as_ref()?.name())))
+            .with_some("meta", labels.filter(|labels| !labels.is_empty()).map(labels_text))
             .with("status", if webhook.is_disabled { "disabled" } else { "enabled" })
             .with_some("secret_version", secret);
         Some(described)
@@ -175,6 +184,10 @@ fn server_of(url: &str) -> String {
     let (scheme, rest) = url.split_once("://").unwrap_or_default();
     let authority = rest.split(['/', '?', '#']).next().unwrap_or_default();
     format!("{scheme}://{}", authority.rsplit('@').next().unwrap_or_default())
+}
+
+fn labels_text(labels: &Labels) -> String {
+    labels.iter().map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>().join(" ")
 }
 
 fn fingerprint(bytes: &[u8]) -> String {

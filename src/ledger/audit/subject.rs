@@ -5,6 +5,7 @@
 use crate::command::{BlobCommand, Command, PreparationCommand};
 use crate::digest::Digest;
 use crate::ids::{CircuitId, KeyId, TaskId, TenantId, TenantName, WebhookId};
+use crate::labels::Labels;
 use crate::record::CircuitField;
 use crate::webhooks::WebhookCommand;
 
@@ -18,6 +19,7 @@ pub(super) enum Subject<'a> {
     Webhook(TenantId, WebhookId),
     Member(u64),
     Task(TenantId, TaskId),
+    Job(TenantId, &'a Labels),
 }
 
 impl Command {
@@ -47,6 +49,7 @@ impl Command {
             }
             Self::NoteMember { number, .. } => Some(Subject::Member(*number)),
             Self::DeleteTask { tenant, task, .. } => Some(Subject::Task(*tenant, *task)),
+            Self::DeleteTasks { tenant, labels, .. } => Some(Subject::Job(*tenant, labels)),
             Self::Webhook(command) => of_webhook(command),
             Self::Blob(command) => of_blob(command),
             // The course of tasks and workers, and the cluster's upkeep.
@@ -55,6 +58,7 @@ impl Command {
             | Self::Received(_)
             | Self::LoseInputs { .. }
             | Self::CancelTask { .. }
+            | Self::CancelTasks { .. }
             | Self::RegisterWorker { .. }
             | Self::DrainWorker { .. }
             | Self::LoseWorker { .. }
@@ -85,7 +89,9 @@ impl Command {
 
 const fn of_webhook(command: &WebhookCommand) -> Option<Subject<'_>> {
     match command {
-        WebhookCommand::Add(webhook) => Some(Subject::Webhook(webhook.tenant, webhook.id)),
+        WebhookCommand::Add(webhook) | WebhookCommand::AddFiltered(webhook, _) => {
+            Some(Subject::Webhook(webhook.tenant, webhook.id))
+        }
         WebhookCommand::Remove { tenant, webhook }
         | WebhookCommand::Rotate { tenant, webhook, .. }
         // This and the next enable a webhook that was disabled.

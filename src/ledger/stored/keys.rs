@@ -39,6 +39,9 @@ pub(super) fn of_record(key: &RecordKey) -> Vec<u8> {
         RecordKey::ApiKey(id) => (11, id.0.to_be_bytes().into()),
         RecordKey::Forgotten(tenant) => (13, tenant.0.to_be_bytes().into()),
         RecordKey::Webhook(tenant, id) => (14, [tenant.0, id.0].map(u64::to_be_bytes).concat()),
+        RecordKey::WebhookFilter(tenant, id) => {
+            (32, [tenant.0, id.0].map(u64::to_be_bytes).concat())
+        }
         RecordKey::Delivery(DeliveryId { tenant, webhook, message }) => {
             let numbers = [tenant.0, webhook.0, message.entry.0].map(u64::to_be_bytes).concat();
             (15, [numbers.as_slice(), message.subject.as_bytes()].concat())

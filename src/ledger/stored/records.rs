@@ -43,6 +43,7 @@ numbered! {
     [32] WithdrawnKey(place),
     [26] Audit(entry),
     [27] KnownMember(number, member),
+    [34] WebhookFilter(tenant, webhook, filter),
     [250, 1] CircuitFields(circuit, fields),
     [250, 2] CircuitOfKey(key, circuit),
 }

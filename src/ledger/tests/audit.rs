@@ -139,7 +139,7 @@ fn delete_a_task(world: &mut World, tenant: TenantId) -> TaskId {
     let new = NewTask { tenant, ..world.new_task(task) };
     world.apply_unchecked(&Command::Submit(vec![vec![new]]));
     world.apply_unchecked(&Command::CancelTask { tenant, task, at: START });
-    world.apply_unchecked(&by(tenant, Command::DeleteTask { tenant, task, input: None }));
+    world.apply_unchecked(&by(tenant, Command::DeleteTask { tenant, task }));
     task
 }
 

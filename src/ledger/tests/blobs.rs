@@ -128,6 +128,23 @@ fn the_input_of_a_failed_task_is_kept_for_a_day_and_serves_its_retries() {
 }
 
 #[test]
+fn an_input_that_failed_tasks_share_goes_with_the_last_of_them() {
+    let mut world = with_circuit();
+    stage(&mut world, staging(Purpose::Input, INPUT, 100)).unwrap();
+    let failed = [(); 2].map(|()| {
+        let task = submit(&mut world, INPUT, None).unwrap();
+        world.live(1_000);
+        task
+    });
+    assert_eq!(world.restored().unwrap(), world.ledger);
+    let left = failed.map(|task| {
+        world.done(Command::DeleteTask { tenant: TenantId::DEFAULT, task });
+        need(&world, INPUT)
+    });
+    assert_eq!(left, [Some(Need::Spare), None]);
+}
+
+#[test]
 fn inputs_of_failed_tasks_leave_half_of_the_room() {
     let mut world = with_circuit();
     world.set_policy(|policy| policy.open_input_bytes_max = 1_000);

@@ -14,6 +14,7 @@ mod deleted;
 mod departures;
 mod eta;
 mod history;
+mod jobs;
 mod key_checks;
 mod keys;
 mod leases;

@@ -15,7 +15,7 @@ fn full(limit: u64) -> Result<Reply, Rejection> {
 }
 
 fn delete(world: &mut World, tenant: TenantId, task: TaskId) -> Result<Reply, Rejection> {
-    world.apply(Command::DeleteTask { tenant, task, input: None }).reply
+    world.apply(Command::DeleteTask { tenant, task }).reply
 }
 
 #[test]

@@ -277,3 +277,27 @@ fn earlier_rules_have_no_webhooks() {
     let reply = ledger.apply(at, &command(WebhookCommand::Add(webhook(1)))).reply;
     assert!(matches!(reply, Err(Rejection::Malformed(_))));
 }
+
+#[test]
+fn a_filter_selects_by_circuit_and_label_and_goes_with_its_webhook() {
+    let mut world = World::with_webhook();
+    let of = |name| TaskFilter { circuit: CircuitId::new(name).ok(), ..jobs::job("7") };
+    for (number, filter) in [(2, jobs::job("7")), (3, of("circuit")), (4, of("another"))] {
+        world.done(command(WebhookCommand::AddFiltered(webhook(number), filter)));
+    }
+    for name in ["7", "8"] {
+        let task = world.submit_to_job(OPERATORS, name);
+        world.cancel(task);
+    }
+    assert_eq!([1, 2, 3, 4].map(|number| world.messages(number).len()), [2, 1, 1, 0]);
+    assert_eq!(world.restored().as_ref(), Ok(&world.ledger));
+    let remove = WebhookCommand::Remove { tenant: OPERATORS, webhook: WebhookId(2) };
+    let filter = RecordKey::WebhookFilter(OPERATORS, WebhookId(2));
+    assert!(world.done(command(remove)).touched.contains(&filter));
+    assert_eq!(world.ledger.record(&filter), None);
+
+    let mut old = World::empty();
+    old.done(Command::RaiseRules { to: RulesVersion::OLDEST_SERVED });
+    let add = WebhookCommand::AddFiltered(webhook(1), jobs::job("7"));
+    assert!(old.apply(command(add)).reply.is_err());
+}

@@ -290,6 +290,28 @@ fn a_path_needs_the_same_permission_however_it_is_written() {
 const UNKNOWN_TASK: &str = "01890a5d-ac96-774b-bcce-b302099a8057";
 
 #[test]
+fn a_label_names_no_task_of_another_tenant() {
+    let operator = Client::operator();
+    let held = json!({"running_tasks_max": 0});
+    let [victim, stranger] = ["job-a", "job-b"].map(|name| operator.tenant(name, &held));
+    let mut statement = tree("0x1");
+    statement["meta"] = json!({"job": "7"});
+    let [_, ended] = ["open", "ended"].map(|key| id_of(&victim.submit(key, &statement)));
+    victim.cancel(&ended);
+    for caller in [&stranger, operator] {
+        assert_eq!(caller.get(&format!("{TASKS}/count?meta.job=7&wait=60s")).json()["total"], 0);
+        assert_eq!(caller.get(&format!("{TASKS}/results?meta.job=7")).json()["tasks"], json!([]));
+        assert!(!caller.get("/tasks?find=job%3D7").text.contains("with this label"));
+        for action in ["cancel", "delete"] {
+            let done = caller.post(&format!("{TASKS}/{action}?meta.job=7"), &json!({})).json();
+            assert_eq!((&done["affected"], &done["skipped"]), (&json!(0), &json!(0)), "{done}");
+        }
+    }
+    let counts = victim.get(&format!("{TASKS}/count?meta.job=7")).json();
+    assert_eq!((&counts["pending"], &counts["cancelled"]), (&json!(1), &json!(1)));
+}
+
+#[test]
 fn a_tenant_learns_nothing_of_anothers_tasks_and_cannot_touch_them() {
     let operator = Client::operator();
     let [victim, stranger] = ["tasks-a", "tasks-b"].map(|name| operator.tenant(name, &json!({})));

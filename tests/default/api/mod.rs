@@ -10,6 +10,7 @@ mod cluster;
 mod command_line;
 mod description;
 mod events;
+mod jobs;
 mod jwt;
 mod lists;
 mod merkle;

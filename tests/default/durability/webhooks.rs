@@ -239,3 +239,37 @@ fn a_repeated_request_adds_no_second_webhook_and_a_full_list_is_a_conflict() {
     post(&node.client, &format!("/api/v1/webhooks/{}/rotate", first.body["id"].as_str().unwrap()));
     assert_eq!(add("0", "completed").status, 409);
 }
+
+#[test]
+fn a_webhook_hears_only_of_the_tasks_that_its_filter_names() {
+    let folder = tempfile::tempdir().unwrap();
+    let node = DevNode::start(folder.path(), &[]);
+    let receiver = Receiver::start(|_| Some("204 No Content"));
+    let add = |job: &str| {
+        let body = json!({"url": receiver.url(), "circuit": "range", "meta": {"job": job}});
+        node.client.post(WEBHOOKS, &[("idempotency-key", "one")], &body).unwrap()
+    };
+    assert_eq!([add("7").status, add("7").status, add("8").status], [201, 201, 422]);
+    let listed = node.client.get(WEBHOOKS).unwrap().body["webhooks"][0].take();
+    assert_eq!((&listed["circuit"], &listed["meta"]), (&json!("range"), &json!({"job": "7"})));
+
+    assert!(node.client.get("/api/v1/audit?kind=webhook").unwrap().text.contains("job=7"));
+    let held = br#"{"running_tasks_max": 0}"#;
+    let json = [("content-type", "application/json")];
+    assert_eq!(
+        node.client.send("PUT", "/api/v1/tenants/default", &json, held).unwrap().status,
+        200
+    );
+    let inputs = json!({"min": 1, "max": 3, "message": 0, "value": 2, "blinding": 5});
+    let tasks = json!({"tasks": [
+        {"circuit": "range", "inputs": inputs, "meta": {"job": "7", "all": ""}},
+        {"circuit": "range", "inputs": inputs, "meta": {"job": "8", "all": ""}},
+        {"leaves": ["0x1"], "leaf_index": 0, "meta": {"job": "7", "all": ""}},
+    ]});
+    let ids = node.client.post("/api/v1/tasks/batch", &[], &tasks).unwrap().body["task_ids"].take();
+    assert_eq!(post(&node.client, "/api/v1/tasks/cancel?meta.all=").body["affected"], 3);
+    let webhook = format!("{WEBHOOKS}/{}", listed["id"].as_str().unwrap());
+    assert_eq!(sent(&node.client, &webhook, 1)["task_id"], ids[0]);
+    let all = node.client.get(&format!("{webhook}/deliveries")).unwrap().body["deliveries"].take();
+    assert_eq!(all.as_array().unwrap().len(), 1);
+}

@@ -3,7 +3,7 @@
 
 use crate::monitoring::cluster::{Cluster, page, submit};
 use crate::monitoring::support::lab::proved;
-use crate::monitoring::support::{http, poll_until};
+use crate::monitoring::support::{DevNode, http, poll_until};
 use prost::Message;
 use std::collections::BTreeMap;
 use std::io::{BufReader, Write};
@@ -240,4 +240,21 @@ fn a_trace_goes_from_the_request_to_the_proof_and_a_collector_that_is_away_stops
             .find(|line| line.starts_with("zkpnet_trace_spans_total{outcome=\"failed\"}"))?;
         line.rsplit_once(' ')?.1.parse::<f64>().ok().filter(|failed| *failed > 0.0)
     });
+}
+
+#[test]
+fn every_task_of_a_batch_continues_the_trace_of_its_request() {
+    let folder = tempfile::tempdir().unwrap();
+    let node = DevNode::start(folder.path(), &[]);
+    let parent = format!("00-{TRACE}-{CLIENTS_SPAN}-01");
+    let task = serde_json::json!({"leaves": [LEAF], "leaf_index": 0});
+    let batch = serde_json::json!({"tasks": [task, task]});
+    let accepted = node.client.post("/api/v1/tasks/batch", &[("traceparent", &parent)], &batch);
+    for id in accepted.unwrap().body["task_ids"].as_array().unwrap() {
+        let is_its_end =
+            |line: &&str| line.contains("completed a task") && line.contains(id.as_str().unwrap());
+        let find = || node.said().lines().find(is_its_end).map(str::to_owned);
+        let line = poll_until("a proof", find);
+        assert!(line.contains(TRACE), "{line}");
+    }
 }

@@ -130,6 +130,45 @@ fn the_leader_keeps_no_more_after_ten_times_as_many_archived_tasks() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
+fn a_job_is_counted_read_and_deleted_also_where_only_the_archive_has_it() {
+    let server = Postgres::start_with(PostgresOptions { fsync: false, ..Default::default() });
+    server.create_database(DATABASE);
+    let lab = Lab::new();
+    let places = lab.places(1, "data");
+    let mut settings = server.variables(DATABASE);
+    settings.push(("ZKPNET_TASKS__RETENTION_COUNT", KEPT.to_string()));
+    let _process = lab.coordinator_with(&places[0], &Entrance::Founds(&places), &settings);
+    lab.ready(&places[0]);
+    let client = places[0].client();
+    let get = |path: &str| client.get(&format!("/api/v1/tasks/{path}")).unwrap().body;
+    let post =
+        |path: &str, body| client.post(&format!("/api/v1/tasks/{path}"), &[], &body).unwrap();
+    for part in ["a", "a", "a", "b"] {
+        let task = json!({"leaves": ["0x1"], "leaf_index": 0, "meta": {"job": "7", "part": part}});
+        assert_eq!(post("batch", json!({"tasks": vec![task; 100]})).status, 202);
+    }
+    assert_eq!(post("cancel?meta.job=7", json!({})).body["affected"], 400);
+    settled(&client, 400);
+    let counts = get("count?meta.job=7");
+    assert_eq!((&counts["cancelled"], counts.get("incomplete_before")), (&json!(400), None));
+    assert_eq!(get("count?meta.job=7&meta.part=a")["total"], 300);
+    assert_eq!(get("count?meta.job=7&circuit=range")["total"], 0);
+    assert_eq!(get("results?meta.part=a")["tasks"].as_array().unwrap().len(), 100);
+
+    let mut deleted = 0;
+    poll_until("the job to be deleted", || {
+        let done = post("delete?meta.job=7&meta.part=a", json!({})).body;
+        deleted += done["affected"].as_u64().unwrap();
+        done.get("next_cursor").is_none().then_some(())
+    });
+    assert_eq!((deleted, &get("count?meta.job=7")["total"]), (300, &json!(100)));
+    poll_until("the archive to delete the rows", || {
+        (server.sql(DATABASE, "SELECT count(*) FROM tasks") == "100").then_some(())
+    });
+}
+
+#[test]
 #[cfg_attr(windows, ignore = "needs Unix: bash")]
 fn the_manual_turns_off_an_archive_that_is_gone_and_its_waiting_tasks_stay() {
     let lab = Lab::new();

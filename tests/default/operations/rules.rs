@@ -298,7 +298,7 @@ impl History {
     fn about_results(&mut self, ledger: &Ledger) -> Command {
         let task = self.task();
         match self.below(8) {
-            0 => Command::DeleteTask { tenant: TenantId(self.below(2)), task, input: None },
+            0 => Command::DeleteTask { tenant: TenantId(self.below(2)), task },
             1 | 2 => Command::Replay { task, has_same_inputs: self.below(3) == 0 },
             3 | 4 => {
                 Command::Submit((0..=self.below(3)).map(|_| vec![self.new_task(ledger)]).collect())
@@ -547,7 +547,7 @@ impl Node {
                 self.cached_keys.extend(key);
                 PinnedReply::Cached(tasks[0])
             }
-            (Reply::Done, ..) => PinnedReply::Done,
+            (Reply::Done | Reply::Affected(_), ..) => PinnedReply::Done,
             (Reply::TenantAdded(tenant), ..) => PinnedReply::TenantAdded(tenant),
             (Reply::MessageCreated(message), ..) => PinnedReply::MessageCreated(message),
         })

@@ -124,6 +124,28 @@ fn audited_member() -> Command {
     Command::Audited { author: Some(Box::new(author)), at: UnixMillis(94), command }
 }
 
+fn job() -> Labels {
+    let mut labels = Labels::default();
+    labels.insert("job", "7").unwrap();
+    labels
+}
+
+fn filtered_webhook(created_at: UnixMillis) -> Command {
+    let webhook = Webhook {
+        id: WebhookId(9),
+        tenant: TenantId::DEFAULT,
+        url: "https://shop.example/hook".into(),
+        events: vec![TaskStatus::Failed],
+        secrets: Vec::new(),
+        created_at,
+        is_disabled: false,
+        dropped: 0,
+    };
+    let circuit = CircuitId::users("later").ok();
+    let filter = TaskFilter { circuit, labels: job(), ..TaskFilter::default() };
+    Command::Webhook(Box::new(WebhookCommand::AddFiltered(webhook, filter)))
+}
+
 /// The commands of the newest rules, and the records that they leave in a new layout.
 fn unreleased(mut ledger: Ledger) -> String {
     let task = |number| TaskId(uuid::Uuid::from_u128(number));
@@ -162,11 +184,11 @@ fn unreleased(mut ledger: Ledger) -> String {
         ("lose inputs", Command::LoseInputs { tasks: vec![task(91)], at: ledger.now() }),
         ("report", Command::Report(Box::new(late_report(&ledger)))),
         ("known inputs", Command::SetCircuitField(circuit, CircuitField::NeedsKnownInputs)),
-        (
-            "delete task",
-            Command::DeleteTask { tenant, task: task(81), input: Some(Digest([93; 32])) },
-        ),
         ("audited member", audited_member()),
+        ("delete task", Command::DeleteTask { tenant, task: task(81) }),
+        ("cancel tasks", Command::CancelTasks { tenant, tasks: vec![task(82)], at: ledger.now() }),
+        ("delete tasks", Command::DeleteTasks { tenant, labels: job(), tasks: vec![task(82)] }),
+        ("filtered webhook", filtered_webhook(ledger.now())),
     ] {
         text += &line_of(&mut ledger, name, command);
     }

@@ -9,8 +9,8 @@ use rand_core::{OsRng, RngCore as _};
 use sha2::{Digest as _, Sha256};
 use zeroize::Zeroizing;
 use zkpnet_ledger::{
-    Command, DeliveryId, IdempotencyKey, MessageId, Rejection, Reply, SigningSecret, TaskStatus,
-    TenantId, Webhook, WebhookCommand, WebhookId,
+    Command, DeliveryId, IdempotencyKey, MessageId, Rejection, Reply, SigningSecret, TaskFilter,
+    TaskStatus, TenantId, Webhook, WebhookCommand, WebhookId,
 };
 
 /// How long a repeated request gets the secret again.
@@ -35,6 +35,7 @@ impl TenantWebhooks<'_> {
         &self,
         url: String,
         events: Vec<TaskStatus>,
+        filter: &TaskFilter,
         key: Option<&IdempotencyKey>,
     ) -> Result<AddedWebhook, RequestError> {
         self.webhooks.check_url(&url).map_err(|reason| RequestError::invalid("url", reason))?;
@@ -50,15 +51,36 @@ impl TenantWebhooks<'_> {
             is_disabled: false,
             dropped: 0,
         };
-        match self.change(WebhookCommand::Add(webhook.clone())).await {
+        match self.change(self.addition(webhook.clone(), filter).await?).await {
             Ok(_) => Ok(AddedWebhook { webhook, secret: text, is_replay: false }),
             Err(error @ RequestError::Rejected(_)) => {
                 let first =
                     self.raft.with_ledger(|ledger| ledger.webhook(self.tenant, id).cloned());
-                self.replay(first.ok_or(error)?, &webhook)
+                self.replay(first.ok_or(error)?, &webhook, filter)
             }
             Err(error) => Err(error),
         }
+    }
+
+    async fn addition(
+        &self,
+        webhook: Webhook,
+        filter: &TaskFilter,
+    ) -> Result<WebhookCommand, TaskError> {
+        if *filter == TaskFilter::default() {
+            return Ok(WebhookCommand::Add(webhook));
+        }
+        if !self.raft.is_upgraded().await {
+            let reason = "not all coordinators run a version that filters webhooks";
+            return Err(TaskError::Unavailable(reason.to_owned()));
+        }
+        Ok(WebhookCommand::AddFiltered(webhook, filter.clone()))
+    }
+
+    /// The default filter admits all tasks.
+    #[must_use]
+    pub fn filter_of(&self, webhook: &Webhook) -> TaskFilter {
+        self.raft.with_ledger(|ledger| ledger.webhook_filter(webhook).cloned()).unwrap_or_default()
     }
 
     fn number_of(&self, key: &IdempotencyKey) -> u64 {
@@ -66,8 +88,15 @@ impl TenantWebhooks<'_> {
         digest.iter().take(8).fold(0, |number, byte| number << 8 | u64::from(*byte))
     }
 
-    fn replay(&self, first: Webhook, again: &Webhook) -> Result<AddedWebhook, RequestError> {
-        if (&first.url, &first.events) != (&again.url, &again.events) {
+    fn replay(
+        &self,
+        first: Webhook,
+        again: &Webhook,
+        filter: &TaskFilter,
+    ) -> Result<AddedWebhook, RequestError> {
+        if (&first.url, &first.events) != (&again.url, &again.events)
+            || self.filter_of(&first) != *filter
+        {
             return Err(TaskError::IdempotencyConflict.into());
         }
         // A key must not become a way to read the secret for good.

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use tokio::sync::watch;
 use zkpnet_archive::{ArchiveError, ArchivePlace, ArchiveStore, ArchivedTask};
-use zkpnet_ledger::{TaskFilter, TaskId, TenantId};
+use zkpnet_ledger::{JobTask, TaskFilter, TaskId, TenantId};
 use zkpnet_raft::RaftService;
 
 /// The archive's health, as this node last saw it.
@@ -128,6 +128,18 @@ impl ArchivistHandle {
         match &self.store {
             Some(store) => Ok(store.list(tenant, filter, before, limit).await?),
             None => Ok(Vec::new()),
+        }
+    }
+
+    /// See [`ArchiveStore::job`]. Without an archive this is `None`, too.
+    pub async fn job(
+        &self,
+        tenant: TenantId,
+        filter: &TaskFilter,
+    ) -> Result<Option<Vec<JobTask>>, ReadingError> {
+        match &self.store {
+            Some(store) => Ok(store.job(tenant, filter).await?),
+            None => Ok(None),
         }
     }
 

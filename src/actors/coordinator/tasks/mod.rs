@@ -11,6 +11,8 @@ mod condition;
 mod deletion;
 mod demand;
 mod events;
+mod job_changes;
+mod job_counts;
 mod key_standing;
 mod large_inputs;
 mod members;
@@ -52,6 +54,8 @@ use events::Streams;
 pub use events::{Changes, News, TaskChange};
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
+pub use job_changes::{JobChange, JobProgress};
+pub use job_counts::JobCounts;
 pub use members::{MemberLag, Members};
 use parking_lot::Mutex;
 use read::Waiters;
@@ -109,6 +113,8 @@ pub struct TasksHandle {
     submissions: Shares,
     /// The idempotency keys of the requests whose large inputs are being stored.
     storing: KeyedMutex<(TenantId, IdempotencyKey)>,
+    /// A tenant's jobs are read one step at a time, so that they do not delay other tenants.
+    job_steps: KeyedMutex<TenantId>,
     arriving: Arriving,
     /// If both are needed, lock the ledger first.
     demand: Arc<Mutex<Demand>>,
@@ -188,6 +194,7 @@ impl Tasks {
             requests: RequestLimit::new(Self::NAME, REQUESTS_MAX),
             submissions: Shares::with_reserve(SUBMISSIONS_MAX),
             storing: KeyedMutex::default(),
+            job_steps: KeyedMutex::default(),
             arriving: Arriving::default(),
             demand,
             watch,

@@ -201,7 +201,7 @@ impl TasksHandle {
 
     /// When the tenant was created. The archive may have older tasks under its number: those of
     /// another tenant, from an earlier cluster or from before a restore.
-    fn exists_since(&self, tenant: TenantId) -> Option<UnixMillis> {
+    pub(super) fn exists_since(&self, tenant: TenantId) -> Option<UnixMillis> {
         let tenant = self.parts.raft.with_ledger(|ledger| ledger.tenant(tenant))?;
         Some(tenant.created_at).filter(|at| *at > UnixMillis(0))
     }
@@ -220,7 +220,7 @@ impl TasksHandle {
         Ok(())
     }
 
-    async fn page(&self, request: ListTasks) -> Result<PlacedList, TaskError> {
+    pub(super) async fn page(&self, request: ListTasks) -> Result<PlacedList, TaskError> {
         let ListTasks { tenant, filter, before, limit, consistency } = request;
         let place = before.unwrap_or_default();
         let sequence = place.sequence.filter(|_| place.epoch.is_none());

@@ -73,7 +73,7 @@ impl TasksHandle {
         let digest = Some(InputDigest::of_task(id));
         let new = CheckedRequest::new(statement, options, idempotency_key);
         let (new_id, new) = (new.id, CheckedRequest { checked, digest, ..new });
-        let stored = traced(new_id, request_span, self.submit_all(tenant, vec![new])).await?;
+        let stored = traced(&[new_id], request_span, self.submit_all(tenant, vec![new])).await?;
         let receipt = Receipt::of(new_id, stored)?;
         if receipt.accepted.task == id {
             // The key is that of the failed task's own submission.

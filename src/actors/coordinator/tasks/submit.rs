@@ -200,26 +200,26 @@ impl TasksHandle {
     }
 }
 
-/// Runs the submission of a task within a span, which the task continues.
+/// Runs the submission of tasks within a span, which they continue.
 pub(crate) async fn traced(
-    id: TaskId,
+    ids: &[TaskId],
     request_span: TraceContext,
     submit: impl Future<Output = Result<Stored<AcceptedBatch>, BatchError>>,
 ) -> Result<Stored<AcceptedBatch>, BatchError> {
     let mut span = Span::begin("submit", SpanKind::Internal, &request_span);
-    // This comes before the proposal, because the lease may be granted before the client is
-    // answered.
-    trace::remember_task(id.0.as_u128(), span.context());
+    // This comes before the proposal, because a lease may be granted before the client is answered.
+    ids.iter().for_each(|id| trace::remember_task(id.0.as_u128(), span.context()));
     let result = submit.await;
-    let task = result.as_ref().ok().and_then(|stored| stored.as_ref().ok()?.tasks.first().copied());
-    match task {
-        Some(task) => span.tell_text("zkpnet.task_id", task),
-        None => span.fail(),
+    let accepted = result.as_ref().ok().and_then(|stored| stored.as_ref().ok());
+    let tasks = accepted.map_or(&[][..], |accepted| &accepted.tasks);
+    match tasks {
+        [] => span.fail(),
+        [task] => span.tell_text("zkpnet.task_id", task),
+        _ => span.tell("zkpnet.tasks", || trace::Attribute::Count(tasks.len() as u64)),
     }
-    let is_unknown =
-        matches!(result, Err(BatchError { error: TaskError::OutcomeUnknown { .. }, .. }));
-    if task != Some(id) && !is_unknown {
-        trace::forget_task(id.0.as_u128());
+    if !matches!(result, Err(BatchError { error: TaskError::OutcomeUnknown { .. }, .. })) {
+        let unused = ids.iter().filter(|id| !tasks.contains(id));
+        unused.for_each(|id| trace::forget_task(id.0.as_u128()));
     }
     result
 }

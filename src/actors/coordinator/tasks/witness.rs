@@ -186,7 +186,7 @@ impl TasksHandle {
             let stored = self.store_witness(new, keyed.as_slice(), input, file, staged).await?;
             self.confirm_all(tenant, keyed.as_slice(), &stored).await.map(|()| stored)
         };
-        Ok(Receipt::of(id, traced(id, request_span, store).await.map_err(TaskError::from)?)?)
+        Ok(Receipt::of(id, traced(&[id], request_span, store).await.map_err(TaskError::from)?)?)
     }
 
     /// Makes the refusals that need only the size.

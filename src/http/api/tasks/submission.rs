@@ -5,6 +5,7 @@
 
 use crate::problem::FieldError;
 use crate::request::{Fields, FromFields as _, Json, bytes32_array, in_range, member_path};
+use std::collections::BTreeMap;
 use utoipa::ToSchema;
 use zkpnet_actors::coordinator::tasks::Statement;
 use zkpnet_api::CommonOptions;
@@ -155,11 +156,7 @@ impl Validate for CommonOptions {
         let limit = u64::from(Policy::MAX_ATTEMPTS_LIMIT);
         let max_attempts = in_range("max_attempts", self.max_attempts, 1, limit)?.map(|n| n as u32);
         let summary = self.summary.map(check_summary).transpose()?;
-        let mut labels = Labels::default();
-        for (name, value) in self.meta.iter().flatten() {
-            let refuse = |reason| FieldError::new(member_path("meta", name), reason);
-            labels.insert(name, value).map_err(refuse)?;
-        }
+        let labels = decode_labels(self.meta)?;
         check_hash(self.hash.as_deref())?;
         Ok(TaskOptions {
             priority,
@@ -176,6 +173,15 @@ impl Validate for CommonOptions {
 pub(crate) fn pinned_key(text: &str) -> Result<Digest, FieldError> {
     let reason = "must be the 64 lower-case hex digits of a circuit's `verifying_key`";
     text.parse().map_err(|_| FieldError::new("verifying_key", reason))
+}
+
+pub(crate) fn decode_labels(meta: Option<BTreeMap<String, String>>) -> Result<Labels, FieldError> {
+    let mut labels = Labels::default();
+    for (name, value) in meta.iter().flatten() {
+        let refuse = |reason| FieldError::new(member_path("meta", name), reason);
+        labels.insert(name, value).map_err(refuse)?;
+    }
+    Ok(labels)
 }
 
 fn check_hash(hash: Option<&str>) -> Result<(), FieldError> {

@@ -1,0 +1,27 @@
+//! The counts above a list of the tasks with one label.
+
+use super::words::{ago, count, number, status_word};
+use maud::{Markup, html};
+use zkpnet_actors::coordinator::tasks::JobCounts;
+use zkpnet_ledger::{TaskStatus, UnixMillis};
+
+pub(super) fn job_summary(counts: &JobCounts, now: UnixMillis) -> Markup {
+    let present = TaskStatus::ALL.into_iter().filter(|status| counts.of(*status) > 0);
+    html! {
+        section.job #job aria-label="Tasks with this label" {
+            p {
+                strong { (count(counts.total(), "task")) " with this label" }
+                @for status in present {
+                    span.status.(status.as_str()) {
+                        (number(counts.of(status))) " " (status_word(status).to_lowercase())
+                    }
+                }
+            }
+            @if let Some(before) = counts.incomplete_before {
+                p.quiet { span {
+                    "Tasks that ended " (ago(now, before)) " or earlier may have been deleted."
+                } }
+            }
+        }
+    }
+}
