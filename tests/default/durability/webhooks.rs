@@ -251,7 +251,10 @@ fn a_webhook_hears_only_of_the_tasks_that_its_filter_names() {
     };
     assert_eq!([add("7").status, add("7").status, add("8").status], [201, 201, 422]);
     let listed = node.client.get(WEBHOOKS).unwrap().body["webhooks"][0].take();
-    assert_eq!((&listed["circuit"], &listed["meta"]), (&json!("range"), &json!({"job": "7"})));
+    assert_eq!(
+        (&listed["circuit"], &listed["meta"]),
+        (&json!("range:latest"), &json!({"job": "7"}))
+    );
 
     assert!(node.client.get("/api/v1/audit?kind=webhook").unwrap().text.contains("job=7"));
     let held = br#"{"running_tasks_max": 0}"#;
