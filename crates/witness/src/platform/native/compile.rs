@@ -94,14 +94,18 @@ fn compile_within(
             Ok(module)
         });
         // The caller may have left in the meantime.
-        let _ = send.send(module);
+        let _ = send.send((module, super::meter::cpu_time()));
     };
     thread::Builder::new()
         .name("compile".into())
         .stack_size(STACK)
         .spawn(compile)
         .map_err(no_thread)?;
-    match receive.recv_timeout(time) {
+    let received = receive.recv_timeout(time).map(|(module, cpu_time)| {
+        super::meter::charge(cpu_time);
+        module
+    });
+    match received {
         Ok(Ok(module)) => Ok(module),
         Ok(Err(error)) if is_system_error(&error) => Err(failed(&error)),
         Ok(Err(error)) => Err(GeneratorError::NotCircom(brief(&error))),

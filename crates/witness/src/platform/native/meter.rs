@@ -10,8 +10,8 @@ thread_local! {
     static METER: Cell<Option<(Duration, Duration)>> = const { Cell::new(None) };
 }
 
-/// Calls `work`, whose runs may take at most `limit` each. Also returns the CPU time of this thread
-/// and of those runs.
+/// Calls `work`, whose runs may take at most `limit` each. Also returns the CPU time of this
+/// thread, of those runs, and of the compilations that it waits for.
 pub fn metered<T>(limit: Duration, work: impl FnOnce() -> T) -> (T, Duration) {
     struct Restore(Option<(Duration, Duration)>);
     impl Drop for Restore {
