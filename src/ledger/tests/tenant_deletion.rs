@@ -105,6 +105,12 @@ fn a_tenant_takes_all_its_records_with_it_and_none_of_another() {
         on_disk.remove(&key);
         on_disk.extend(world.ledger.record(&key).map(|record| (key, record)));
     }
+    // Its bill is still to be paid.
+    let is_billed = |key: &RecordKey| match key {
+        RecordKey::Usage(key) => key.tenant == shop,
+        key => matches!(key, RecordKey::Unmeasured(_)),
+    };
+    expected.extend(records(&world).into_iter().filter(|(key, _)| is_billed(key)));
     for key in [RecordKey::Meta, RecordKey::DeletedTenant(shop)] {
         expected.insert(key.clone(), world.ledger.record(&key).unwrap());
     }

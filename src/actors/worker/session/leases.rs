@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::pin::pin;
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 use tokio::sync::{Notify, OwnedSemaphorePermit, watch};
 use tokio::task::JoinHandle;
 use zkpnet_base::common::nearest_millis;
@@ -21,10 +21,27 @@ use zkpnet_base::telemetry::liveness::ThreadTimes;
 use zkpnet_base::telemetry::trace::{self, Span, SpanKind, TraceContext};
 use zkpnet_ledger::{Effort, WorkerId};
 use zkpnet_planted::{Failpoint, is_failpoint_enabled};
+use zkpnet_programs::cpu_time;
 use zkpnet_proof::Stop;
 
-/// An attempt that is stopped after less CPU time has only waited, and is not worth a log entry.
-const STOPPED_CPU_US_MIN: u64 = 1_000;
+/// An attempt with less CPU time has only waited. If it is stopped, it is not worth a log entry.
+const WORK_CPU_US_MIN: u64 = 1_000;
+/// The most that an attempt pays for its order and its reports. They take about one millisecond.
+const MESSAGES_CPU_MAX: Duration = Duration::from_millis(2);
+/// The most of that time which is left for later attempts, because attempts end in bursts.
+const MESSAGES_CPU_LEFT_MAX: Duration = Duration::from_millis(10);
+
+/// Adds a share of the time of the session's thread, which handles the messages of all attempts.
+/// For a small circuit, that is a twentieth of the work.
+fn with_messages(effort: Effort) -> Effort {
+    if effort.cpu_us < WORK_CPU_US_MIN {
+        return effort;
+    }
+    let unpaid = cpu_time::take();
+    let paid = unpaid.min(MESSAGES_CPU_MAX);
+    cpu_time::add(unpaid.saturating_sub(paid).min(MESSAGES_CPU_LEFT_MAX));
+    Effort { cpu_us: effort.cpu_us.saturating_add(micros(paid)), ..effort }
+}
 
 #[derive(Clone)]
 pub(super) struct ProofJob {
@@ -87,7 +104,7 @@ impl ProofJob {
         let progress = self.held.progress(self.lease);
         let Attempted { result: proven, effort, proof_cpu } =
             prove(&pool, assignment, received, &revoked, &progress, on_start).await;
-        self.effort = effort;
+        self.effort = effort.map(with_messages);
         let self_test = match &proven {
             Err(NoProof::Failed(cause)) if cause.kind.is_verdict() => self.test_self(&pool).await,
             _ => None,
@@ -111,7 +128,7 @@ impl ProofJob {
                 span.fail();
                 tracing::info!(%task, attempt = attempt.0, "stopped proving: the task is over");
                 notes_start.take().iter().for_each(JoinHandle::abort);
-                if effort.is_none_or(|effort| effort.cpu_us < STOPPED_CPU_US_MIN) {
+                if effort.is_none_or(|effort| effort.cpu_us < WORK_CPU_US_MIN) {
                     return self.drop_unreported();
                 }
                 News::Stopped
