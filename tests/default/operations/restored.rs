@@ -62,6 +62,11 @@ fn a_backup_under_load_is_restored_into_a_new_cluster_of_one_that_grows_to_three
 
     let one = lab.coordinator(&new[0], &Entrance::Has);
     lab.ready(&new[0]);
+    let usage = poll_until("the usage", || {
+        let answer = new[0].client().get("/api/v1/usage/totals?from=2020-01-01").ok()?;
+        (answer.status == 200).then_some(answer.body)
+    });
+    assert_eq!(usage["total"]["completed"], found["tasks"]["completed"], "{usage}");
     // A worker of the same name, in a new incarnation: the leases of the old one return to the
     // queue.
     let _worker = lab.worker(&new);
