@@ -39,6 +39,8 @@ assert(verifyProof(key, signals, proof));
 
 const ids = await client.submitBatch([task, merkle]);
 assert.equal((await client.waitAll(ids)).status, "finished");
+const both = await client.proveAll([merkle, { ...task, keep_inputs: false }]);
+assert.deepEqual(both.map((each) => each.circuit === "age-check:latest"), [false, true]);
 const again = { idempotencyKey: "b" };
 assert.equal(await client.submit(merkle, again), await client.submit(merkle, again));
 assert((await client.circuits()).some((it) => it.circuit === "age-check:latest"));

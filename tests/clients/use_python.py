@@ -44,6 +44,8 @@ def tasks_are_proved_once_although_answers_are_lost(client: zkpnet.Client) -> No
 
     ids = client.submit_batch([task, MERKLE])
     assert client.wait_all(ids)["status"] == "finished"
+    both = client.prove_all([MERKLE, {**task, "keep_inputs": False}])
+    assert [proved["circuit"] == "age-check:latest" for proved in both] == [False, True]
     assert client.submit(MERKLE, idempotency_key="a") == client.submit(MERKLE, idempotency_key="a")
     assert "age-check:latest" in [circuit["circuit"] for circuit in client.circuits()]
     usage = client.usage(first_day=date(2020, 1, 1), group_by=["circuit"])
