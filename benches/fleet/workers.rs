@@ -49,6 +49,7 @@ impl Simulated {
             slots: 1,
             memory_bytes: u64::MAX,
             circuits: kinds.map(|name| CircuitId::new(name).unwrap()).to_vec(),
+            restriction: None,
             version: "bench".into(),
             held_keys: BTreeSet::from([circuit.clone()]),
             holds: BTreeSet::new(),

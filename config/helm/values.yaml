@@ -75,6 +75,8 @@ workers:
   target: 60
   # The memory of the largest circuit that starts these workers: a power of two, or 64 for all.
   circuitMemoryGiB: 64
+  # The tenants with dedicated workers that this pool serves, as NAME: NUMBER.
+  dedicatedTo: {}
   # The time to finish proofs after SIGTERM. It covers `tasks.attempt_time_max`. On spot machines,
   # set it a little below their notice. An idle worker ends at once.
   graceSeconds: 840

@@ -1,6 +1,6 @@
 //! Tenants, their quotas and their API keys.
 
-use zkpnet_ledger::Quota;
+use zkpnet_ledger::{Quota, TenantSettings};
 use zkpnet_macros::{api_object, api_request, api_response};
 
 /// An API key. The key itself is not stored, so it cannot be shown again.
@@ -89,6 +89,35 @@ pub struct QuotaDocument {
     pub stored_bytes_max: Option<u64>,
 }
 
+/// How a tenant is kept apart. A request changes only the fields that it has. With null, the
+/// cluster's setting applies.
+#[api_request(as = TenantSettings)]
+#[keep_nulls]
+#[derive(serde::Deserialize)]
+pub struct SettingsDocument {
+    /// Whether only workers that name the tenant get its tasks and files.
+    pub dedicated_workers: Option<bool>,
+    /// Replaces `tasks.retention_age`.
+    #[schema(minimum = 60, maximum = 315_360_000)]
+    pub retention_seconds: Option<u64>,
+    /// Replaces `tasks.retention_min`.
+    #[schema(minimum = 0, maximum = 2_592_000)]
+    pub retention_min_seconds: Option<u64>,
+    /// How long the archive keeps the tenant's tasks, whatever their status.
+    #[schema(minimum = 60, maximum = 3_153_600_000_u64)]
+    pub archive_retention_seconds: Option<u64>,
+}
+
+/// A change of a tenant.
+#[api_request]
+#[serde(deny_unknown_fields)]
+pub struct ChangeTenantRequest {
+    #[serde(flatten)]
+    pub quota: QuotaDocument,
+    #[serde(flatten)]
+    pub settings: SettingsDocument,
+}
+
 /// A tenant, and what it uses.
 #[api_object(as = Tenant)]
 pub struct TenantDocument {
@@ -99,6 +128,7 @@ pub struct TenantDocument {
     /// `/api/v1/usage` does not show it.
     pub number: Option<u64>,
     pub quota: QuotaDocument,
+    pub settings: SettingsDocument,
     /// Tasks that wait or are being proved.
     pub open_tasks: u64,
     /// Tasks that are being proved.
@@ -124,6 +154,8 @@ pub struct NewTenantRequest {
     pub name: String,
     #[serde(flatten)]
     pub quota: QuotaDocument,
+    #[serde(flatten)]
+    pub settings: SettingsDocument,
 }
 
 /// A tenant that was deleted.
@@ -139,6 +171,18 @@ pub struct DeletedTenantDocument {
     /// Whether the ledger has deleted all its tasks and circuits, and released its files. With an
     /// archive, this waits until the archive has the tasks.
     pub cleared: bool,
+}
+
+impl From<TenantSettings> for SettingsDocument {
+    fn from(settings: TenantSettings) -> Self {
+        let seconds = |ms: Option<u64>| ms.map(|ms| ms / 1_000);
+        Self {
+            dedicated_workers: Some(settings.has_dedicated_workers),
+            retention_seconds: seconds(settings.retention.age_ms),
+            retention_min_seconds: seconds(settings.retention.min_ms),
+            archive_retention_seconds: seconds(settings.archive_age_ms),
+        }
+    }
 }
 
 impl From<Quota> for QuotaDocument {

@@ -208,8 +208,9 @@ pub struct ExplainResponse {
 /// What a task waits for.
 #[api_object(as = TaskWaitingFor)]
 pub struct WaitingDocument {
-    /// For programs: `circuit_key`, `worker`, `worker_memory`, `worker_program`, `backoff`,
-    /// `quota`, `tasks_ahead`, `free_worker`, `worker_paused` or `leader`.
+    /// For programs: `circuit_key`, `worker`, `worker_memory`, `worker_program`,
+    /// `worker_dedicated`, `backoff`, `quota`, `tasks_ahead`, `free_worker`, `worker_paused` or
+    /// `leader`.
     #[schema(example = "tasks_ahead")]
     pub reason: String,
     /// For people.

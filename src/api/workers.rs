@@ -1,5 +1,6 @@
 //! The workers of the cluster.
 
+use std::fmt;
 use zkpnet_macros::{api_object, api_response};
 
 /// One worker.
@@ -15,6 +16,8 @@ pub struct WorkerDocument {
     pub held: Option<u64>,
     /// The circuits that the worker can prove.
     pub circuits: Vec<String>,
+    /// Present if the worker takes only some tasks.
+    pub restricted_to: Option<RestrictionDocument>,
     /// The version of the worker's software.
     pub version: String,
     /// When the worker registered.
@@ -25,6 +28,31 @@ pub struct WorkerDocument {
     pub paused: Option<PausedDocument>,
     /// Present while the worker gets no tasks of some circuits, because their attempts fail on it.
     pub paused_circuits: Option<Vec<PausedDocument>>,
+}
+
+/// What a worker is restricted to. Only operators see the names.
+#[api_object(as = WorkerRestriction)]
+pub struct RestrictionDocument {
+    /// Its setting `worker.tenants`.
+    pub tenants: Vec<String>,
+    /// Its setting `worker.circuits`.
+    pub circuits: Vec<String>,
+    /// The tenants in them that do not exist, or were deleted since the worker's start.
+    pub missing_tenants: Vec<String>,
+}
+
+impl fmt::Display for RestrictionDocument {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let lists = [
+            ("tenants", &self.tenants),
+            ("circuits", &self.circuits),
+            ("unknown or deleted:", &self.missing_tenants),
+        ];
+        let lists = lists.into_iter().filter(|(_, names)| !names.is_empty());
+        let lists = lists.map(|(kind, names)| format!("{kind} {}", names.join(", ")));
+        let text = lists.reduce(|all, next| format!("{all}; {next}"));
+        f.write_str(text.as_deref().unwrap_or("some tasks"))
+    }
 }
 
 /// Why a worker gets no tasks for a while.

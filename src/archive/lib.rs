@@ -27,6 +27,7 @@ mod form;
 mod jobs;
 mod migrations;
 mod read;
+mod retention;
 mod tls;
 mod upkeep;
 
@@ -35,7 +36,8 @@ pub use connection::ArchiveStore;
 pub use error::ArchiveError;
 pub use form::{ArchivePlace, ArchivedTask};
 pub use read::ArchiveCounts;
-pub use upkeep::{CoordinatorRow, RetentionRule, RetentionRules};
+pub use retention::{RetentionRule, RetentionRules, TenantRetention};
+pub use upkeep::CoordinatorRow;
 
 use std::fmt;
 use std::path::PathBuf;

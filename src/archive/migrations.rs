@@ -12,10 +12,11 @@ use tokio_postgres::Client;
 use zkpnet_base::client::find_source;
 
 /// The name and the SQL of each version of the schema. A released one never changes.
-const MIGRATIONS: [(&str, &str); 3] = [
+const MIGRATIONS: [(&str, &str); 4] = [
     ("V1__archive", include_str!("../../migrations/V1__archive.sql")),
     ("V2__labels", include_str!("../../migrations/V2__labels.sql")),
     ("V3__times", include_str!("../../migrations/V3__times.sql")),
+    ("V4__retention_by_tenant", include_str!("../../migrations/V4__retention_by_tenant.sql")),
 ];
 /// How many of them the last release knows. It refuses a schema with more.
 const RELEASED: usize = 2;

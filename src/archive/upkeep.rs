@@ -4,9 +4,8 @@
 use super::ArchiveError;
 use super::connection::{ArchiveStore, Purpose};
 use super::form::{self, number};
+use super::retention::{self, Counts, RetentionRules, Span, TenantRetention};
 use deadpool_postgres::Transaction;
-use std::time::Duration;
-use tokio_postgres::types::ToSql;
 use zkpnet_ledger::{TaskStatus, Term, UnixMillis};
 
 const REMOVE_OLD_TASKS: &str = "remove old tasks from the archive";
@@ -14,30 +13,14 @@ const REMOVE_OLD_TASKS: &str = "remove old tasks from the archive";
 /// "zkpnetre" in ASCII.
 const TURN: i64 = 0x7a6b_706e_6574_7265;
 
-/// How long and how many tasks of one status are kept. `None` means no limit.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct RetentionRule {
-    /// Maximum time since the end of the task.
-    pub age: Option<Duration>,
-    /// Maximum number of tasks, for all tenants together. The latest ones are kept.
-    pub count: Option<u64>,
-}
-
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct RetentionRules {
-    pub completed: RetentionRule,
-    pub failed: RetentionRule,
-    pub cancelled: RetentionRule,
-}
-
 impl ArchiveStore {
     /// Default for the maximum number of tasks that one call deletes. This takes a fraction of a
     /// second, so that other operations do not have to wait.
     pub const RETENTION_ROWS_MAX: u32 = 1_000;
 
-    /// Deletes tasks that the rules no longer keep, together with their attempts. The tasks that
-    /// ended first are deleted first, at most `rows_max` in one call. Returns the number of deleted
-    /// tasks. If it is not 0, there may be more.
+    /// Deletes tasks that the rules no longer keep, together with their attempts. Each tenant's
+    /// oldest tasks are deleted first, at most `rows_max` in one call. Returns the number of
+    /// deleted tasks. If it is not 0, there may be more.
     ///
     /// Ages are measured from `now` or from the server's clock, whichever is earlier, so that one
     /// wrong clock cannot delete tasks too early.
@@ -48,17 +31,19 @@ impl ArchiveStore {
     pub async fn enforce_retention(
         &self,
         rules: &RetentionRules,
+        own: &[TenantRetention],
         now: UnixMillis,
         rows_max: u32,
     ) -> Result<u64, ArchiveError> {
         self.connections
-            .bounded(REMOVE_OLD_TASKS, self.remove_old(rules, now, i64::from(rows_max)))
+            .bounded(REMOVE_OLD_TASKS, self.remove_old(rules, own, now, i64::from(rows_max)))
             .await
     }
 
     async fn remove_old(
         &self,
         rules: &RetentionRules,
+        own: &[TenantRetention],
         now: UnixMillis,
         rows_max: i64,
     ) -> Result<u64, ArchiveError> {
@@ -66,13 +51,11 @@ impl ArchiveStore {
         let transaction = client.transaction().await.map_err(failed)?;
         // Two coordinators that count at the same time would both delete the same surplus, and so
         // too many tasks.
-        let turn = "SELECT pg_try_advisory_xact_lock($1)";
-        let is_ours: bool = transaction
-            .query_one(turn, &[&TURN])
-            .await
-            .map_err(failed)?
-            .try_get(0)
-            .map_err(failed)?;
+        let turn = "SELECT pg_try_advisory_xact_lock($1), \
+                    (extract(epoch FROM now()) * 1000)::bigint";
+        let row = transaction.query_one(turn, &[&TURN]).await.map_err(failed)?;
+        let is_ours: bool = row.try_get(0).map_err(failed)?;
+        let now_ms = i64::try_from(now.0).unwrap_or(i64::MAX).min(row.try_get(1).map_err(failed)?);
         let mut removed = 0;
         let by_status = [
             (TaskStatus::Completed, &rules.completed),
@@ -84,32 +67,12 @@ impl ArchiveStore {
                 break;
             }
             let status = status.as_str();
-            if let Some(age) = rule.age {
-                let age = i64::try_from(age.as_millis()).unwrap_or(i64::MAX);
-                let now = i64::try_from(now.0).unwrap_or(i64::MAX);
-                let aged = "DELETE FROM tasks WHERE id = ANY(ARRAY(SELECT id FROM tasks \
-                            WHERE status = $1 AND finished_ms < \
-                            least($2, (extract(epoch FROM now()) * 1000)::bigint) - $3 \
-                            ORDER BY finished_ms LIMIT $4))";
-                removed +=
-                    execute(&transaction, aged, &[&status, &now, &age, &(rows_max - removed)])
-                        .await?;
-            }
-            if let Some(count) = rule.count {
-                let kept = i64::try_from(count).unwrap_or(i64::MAX);
-                let surplus = "SELECT greatest(coalesce(sum(tasks), 0)::bigint - $2, 0) \
-                               FROM task_counts WHERE status = $1";
-                let row =
-                    transaction.query_one(surplus, &[&status, &kept]).await.map_err(failed)?;
-                let surplus: i64 = row.try_get(0).map_err(failed)?;
-                let surplus = surplus.min(rows_max - removed);
-                let longest_finished = "DELETE FROM tasks WHERE id = ANY(ARRAY(\
-                                        SELECT id FROM tasks WHERE status = $1 \
-                                        ORDER BY finished_ms LIMIT $2))";
-                if surplus > 0 {
-                    removed +=
-                        execute(&transaction, longest_finished, &[&status, &surplus]).await?;
-                }
+            let aged = retention::aged(&count(&transaction, status).await?, rule.age, own, now_ms);
+            removed += delete(&transaction, status, &aged, rows_max - removed).await?;
+            if let Some(limit) = rule.count {
+                let counts = count(&transaction, status).await?;
+                let surplus = retention::surplus(&counts, limit, rows_max - removed);
+                removed += delete(&transaction, status, &surplus, rows_max - removed).await?;
             }
         }
         transaction.commit().await.map_err(failed)?;
@@ -117,14 +80,39 @@ impl ArchiveStore {
     }
 }
 
-async fn execute(
+async fn count(transaction: &Transaction<'_>, status: &str) -> Result<Counts, ArchiveError> {
+    let by_tenant = "SELECT tenant, sum(tasks)::bigint FROM task_counts \
+                     WHERE status = $1 AND tasks > 0 GROUP BY tenant";
+    let rows = transaction.query(by_tenant, &[&status]).await.map_err(failed)?;
+    let counts = rows.iter().map(|row| Ok((row.try_get(0)?, row.try_get(1)?)));
+    counts.collect::<Result<_, _>>().map_err(failed)
+}
+
+/// Each span costs one look into an index, besides the rows that are deleted.
+async fn delete(
     transaction: &Transaction<'_>,
-    statement: &str,
-    parameters: &[&(dyn ToSql + Sync)],
+    status: &str,
+    spans: &[Span],
+    rows_max: i64,
 ) -> Result<i64, ArchiveError> {
-    let prepared = transaction.prepare_cached(statement).await.map_err(failed)?;
-    let rows = transaction.execute(&prepared, parameters).await.map_err(failed)?;
-    Ok(i64::try_from(rows).unwrap_or(i64::MAX))
+    if spans.is_empty() {
+        return Ok(0);
+    }
+    let statement = "DELETE FROM tasks WHERE id = ANY(ARRAY(SELECT ended.id \
+        FROM unnest($2::bigint[], $3::bigint[], $4::bigint[], $5::bigint[]) \
+        AS span (tenant, since_ms, before_ms, rows_max), \
+        LATERAL (SELECT id FROM tasks WHERE tenant = span.tenant AND status = $1 \
+        AND finished_ms >= span.since_ms AND finished_ms < span.before_ms \
+        ORDER BY finished_ms LIMIT least(span.rows_max, $6)) AS ended LIMIT $6))";
+    let column = |of: fn(&Span) -> i64| spans.iter().map(of).collect::<Vec<_>>();
+    let tenants = column(|span| span.tenant);
+    let since = column(|span| span.since_ms);
+    let before = column(|span| span.before_ms);
+    let rows = column(|span| span.rows);
+    let deleted = transaction
+        .execute(statement, &[&status, &tenants, &since, &before, &rows, &rows_max])
+        .await;
+    Ok(i64::try_from(deleted.map_err(failed)?).unwrap_or(i64::MAX))
 }
 
 #[allow(clippy::needless_pass_by_value, reason = "for map_err")]

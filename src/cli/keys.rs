@@ -3,15 +3,16 @@
 use super::client::{CallError, Client, EXCHANGE_TIMEOUT, encode, percent_encode};
 use super::leader::MemberService;
 use super::output::{cell, table_of};
+use super::tenant_settings::{SettingsArgs, describe_settings};
 use super::terminal::Consent;
 use super::{Failure, Verdict, duration, printable};
 use hyper::Method;
-use serde_json::Value;
+use serde_json::{Map, Value, json};
 use std::str::FromStr;
 use std::time::Duration;
 use zkpnet_api::{
-    DeletedTenantDocument, KeyListResponse, NewKeyRequest, NewKeyResponse, NewTenantRequest,
-    QuotaDocument, RotateRequest, TenantDocument, TenantListResponse,
+    DeletedTenantDocument, KeyListResponse, NewKeyRequest, NewKeyResponse, QuotaDocument,
+    RotateRequest, TenantDocument, TenantListResponse,
 };
 
 /// Arguments of `zkpnet keys`.
@@ -95,7 +96,8 @@ pub struct TenantArgs {
 enum TenantCommand {
     /// Create a tenant
     Add(QuotaArgs),
-    /// Change a tenant's quotas; those that are left out stay, and `none` lifts one
+    /// Change a tenant's quotas and settings; those that are left out stay, and `none` lifts one
+    #[command(visible_alias = "set")]
     SetQuota(QuotaArgs),
     /// List the tenants with their quotas, what they use, and their numbers
     List(TenantListArgs),
@@ -138,9 +140,11 @@ struct QuotaArgs {
     /// Submissions in a minute
     #[arg(long, value_name = "N")]
     submissions_per_minute_max: Option<Limit>,
-    /// Bytes of circuits and of the inputs of open tasks
-    #[arg(long, value_name = "BYTES")]
+    /// Bytes of circuits and of the inputs of open tasks, such as 10GiB
+    #[arg(long, value_name = "SIZE", value_parser = size_limit)]
     stored_bytes_max: Option<Limit>,
+    #[command(flatten)]
+    settings: SettingsArgs,
     #[command(flatten)]
     service: MemberService,
 }
@@ -156,6 +160,11 @@ impl FromStr for Limit {
         let number = (text != "none").then(|| text.parse()).transpose();
         number.map(Self).map_err(|_| "expected a whole number, or `none`")
     }
+}
+
+fn size_limit(text: &str) -> Result<Limit, &'static str> {
+    let size = zkpnet_config::parse_size(text).map(|size| Limit(Some(size.bytes())));
+    size.or_else(|| text.parse().ok()).ok_or("expected a size such as 512MiB or 10GiB, or `none`")
 }
 
 const KEYS: &str = "/api/v1/keys";
@@ -210,7 +219,8 @@ pub(super) fn run(args: &KeysArgs) -> Result<Verdict, Failure> {
 pub(super) fn run_tenant(args: &TenantArgs) -> Result<Verdict, Failure> {
     match &args.command {
         TenantCommand::Add(args) => {
-            let body = NewTenantRequest { name: args.name.clone(), quota: quota(args, None) };
+            let mut body = tenant_body(args, None);
+            body.insert("name".to_owned(), args.name.clone().into());
             let response = args.service.change(|client| client.post(TENANTS, &[], &body))?;
             args.service.printer().show(&response, describe)?;
         }
@@ -263,7 +273,17 @@ fn set_quota(args: &QuotaArgs, client: &Client) -> Result<Value, CallError> {
     let TenantListResponse { tenants, .. } = client.read(TENANTS, EXCHANGE_TIMEOUT)?;
     let old = tenants.iter().find(|tenant| tenant.tenant == args.name).map(|tenant| &tenant.quota);
     let path = format!("{TENANTS}/{}", percent_encode(&args.name));
-    client.send(Method::PUT, &path, &[], encode(&quota(args, old)))
+    client.send(Method::PUT, &path, &[], encode(&tenant_body(args, old)))
+}
+
+fn tenant_body(args: &QuotaArgs, old: Option<&QuotaDocument>) -> Map<String, Value> {
+    let mut body = args.settings.fields();
+    if let Value::Object(quota) = json!(quota(args, old)) {
+        body.extend(quota);
+    }
+    // A body that names no quota keeps them all, so lifting the last one needs a null.
+    body.entry("open_tasks_max").or_insert(Value::Null);
+    body
 }
 
 fn quota(args: &QuotaArgs, old: Option<&QuotaDocument>) -> QuotaDocument {
@@ -288,10 +308,11 @@ fn describe(tenant: TenantDocument) -> String {
     let rate =
         cell(&tenant.quota.submissions_per_minute_max.map(|max| format!("  {max} a minute")));
     format!(
-        "{}  {} open tasks  {} running  {} bytes{rate}",
+        "{}  {} open tasks  {} running  {} bytes{rate}{}",
         printable(&tenant.tenant),
         of(tenant.open_tasks, tenant.quota.open_tasks_max),
         of(tenant.running_tasks, tenant.quota.running_tasks_max),
         of(tenant.stored_bytes, tenant.quota.stored_bytes_max),
+        describe_settings(&tenant.settings),
     )
 }

@@ -58,6 +58,7 @@ mod stored_contexts;
 mod submission;
 mod system;
 mod task;
+mod tenant_settings;
 mod terminal;
 mod tls;
 mod transfer;

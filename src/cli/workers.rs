@@ -10,7 +10,9 @@ pub(super) fn show_workers(client: &Client, printer: &Printer) -> Result<Verdict
 }
 
 fn describe_workers(list: WorkerListResponse) -> String {
-    table_of(["NAME", "STATE", "HELD", "CAPACITY", "VERSION", "PAUSED"], list.workers, |it| {
+    let header = ["NAME", "STATE", "HELD", "CAPACITY", "VERSION", "ONLY FOR", "PAUSED"];
+    table_of(header, list.workers, |it| {
+        let only_for = it.restricted_to.map_or("-".to_owned(), |names| names.to_string());
         let pauses = it.paused.into_iter().chain(it.paused_circuits.unwrap_or_default());
         let pauses = pauses.map(|pause| {
             let of = pause.circuit.map(|circuit| format!("for {circuit}: ")).unwrap_or_default();
@@ -19,7 +21,7 @@ fn describe_workers(list: WorkerListResponse) -> String {
         let paused = pauses.reduce(|all, next| format!("{all}; {next}"));
         let paused = paused.unwrap_or_else(|| "-".to_owned());
         let held = it.held.map_or("-".to_owned(), |held| held.to_string());
-        [it.worker_id, it.state, held, it.capacity.to_string(), it.version, paused]
+        [it.worker_id, it.state, held, it.capacity.to_string(), it.version, only_for, paused]
     })
 }
 
@@ -42,9 +44,9 @@ mod tests {
         assert_eq!(
             lines,
             [
-                "w     active  0     2         1        -",
-                "w     active  0     2         1        3 failures, invalid_proof; resumes \
-                 2026-12-17T08:00:00Z"
+                "w     active  0     2         1        -         -",
+                "w     active  0     2         1        -         3 failures, invalid_proof; \
+                 resumes 2026-12-17T08:00:00Z"
             ]
         );
     }

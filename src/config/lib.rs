@@ -38,12 +38,12 @@ pub use sections::{
     VerifierConfig, WorkerConfig,
 };
 pub use unencrypted::{UnencryptedLink, check_links};
-pub use values::parse_duration;
 pub use values::{
     Address, BucketUrl, ByteSize, CircuitName, CircuitPrograms, Host, HttpUrl, Id, InputChecker,
     KeyRequirement, LogFormat, LogLevel, Network, Peer, Secret, SecretHeaders, SslMode,
     SubjectGrant, VectorInstructions, WebOrigin,
 };
+pub use values::{NamedCircuit, NamedTenant, parse_duration, parse_size, render_duration};
 
 use layers::{Layers, Written};
 use std::collections::BTreeMap;

@@ -88,6 +88,12 @@ fn membership(config: &Config, layers: &mut Layers) {
     duplicates("worker.programs", "binding of", super::programs::bindings(config), layers);
     conflict(
         layers,
+        &["worker.tenants", "worker.circuits"],
+        config.worker.circuits.iter().any(|circuit| circuit.is_outside(&config.worker.tenants)),
+        "a circuit belongs to a tenant that the worker does not serve",
+    );
+    conflict(
+        layers,
         &["raft.bootstrap", "raft.join"],
         raft.bootstrap && !raft.join.is_empty(),
         "a node either makes a new cluster or joins one that runs",

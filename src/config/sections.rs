@@ -8,8 +8,8 @@ use super::keys::Limits::{Between, Type, UsualPort};
 use super::keys::{KeySpec, Source, section};
 use super::values::{
     Address, BucketEndpoint, BucketUrl, ByteSize, CircuitName, CircuitPrograms, DatabaseHost, Host,
-    HttpUrl, Id, InputChecker, KeyRequirement, LogFormat, LogLevel, Network, Peer, Secret,
-    SecretHeaders, SslMode, SubjectGrant, VectorInstructions, WebOrigin,
+    HttpUrl, Id, InputChecker, KeyRequirement, LogFormat, LogLevel, NamedCircuit, NamedTenant,
+    Network, Peer, Secret, SecretHeaders, SslMode, SubjectGrant, VectorInstructions, WebOrigin,
 };
 use std::path::PathBuf;
 use std::time::Duration;
@@ -382,6 +382,11 @@ section! {
     /// Maximum number of tasks that the worker holds, including those being proved. If not set:
     /// twice `prover.slots`, so that the next task is ready when a proof is done.
     capacity: Option<u32> = Unset, Between("1", "1024"), Roles::PROVING;
+    /// The only tenants whose work the worker gets. If not set: all without dedicated workers.
+    tenants: Vec<NamedTenant> = Unset, Type, Roles::PROVING;
+    /// The only circuits that the worker proves, as `NAME`, `NAME:TAG` or `TENANT/NAME`.
+    /// `docs/access.md` explains both restrictions.
+    circuits: Vec<NamedCircuit> = Unset, Type, Roles::PROVING;
     /// Maximum disk space for the files of users' circuits, in `circuit-cache` in
     /// `storage.data_dir`. The least recently used files are deleted first. Files that the worker
     /// needs now always stay.
@@ -454,7 +459,7 @@ section! {
     /// How long the database keeps cancelled tasks.
     retention_cancelled: Duration = Same("90d"), Between("1m", "36500d"), Roles::LEDGER;
     /// Maximum number of tasks of each status in the database, unless one of the next settings
-    /// overrides it. The oldest are deleted first.
+    /// overrides it. The oldest tasks of the tenant with the most are deleted first.
     retention_count: u64 = Same("100000000"), Between("1", "1000000000000"), Roles::LEDGER;
     /// Maximum number of completed tasks in the database. If not set: `retention_count`.
     retention_count_completed: Option<u64> = Unset, Between("1", "1000000000000"), Roles::LEDGER;

@@ -313,6 +313,15 @@ pub(super) async fn hides_work(state: &AppState, request: &HttpRequest) -> bool 
     !authenticate(state, &request, false).await.is_ok_and(is_trusted)
 }
 
+/// Whether the sender may see which tenants a worker names.
+pub(super) async fn sees_tenants(state: &AppState, request: &HttpRequest) -> bool {
+    let request = ServiceRequest::from_request(request.clone());
+    let caller = authenticate(state, &request, false).await;
+    caller.is_ok_and(|caller| {
+        caller.is_operator || !(caller.is_identified || state.access.requires_keys)
+    })
+}
+
 async fn authenticate(
     state: &AppState,
     request: &ServiceRequest,

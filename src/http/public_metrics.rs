@@ -36,7 +36,8 @@ const CURRENT: [&Metric; 21] = [
     &table::BACKUP_TAKEN,
 ];
 /// These are sampled too, but may rise between two samples. See [`rises_early`].
-const RISING: [&Metric; 3] = [&table::WORK, &table::RAFT_COMMIT_INDEX, &table::RAFT_APPLIED_INDEX];
+const RISING: [&Metric; 4] =
+    [&table::WORK, &table::DEDICATED_WORK, &table::RAFT_COMMIT_INDEX, &table::RAFT_APPLIED_INDEX];
 /// An alert compares the log indexes of several nodes, whose samples differ in age.
 const INDEX_STEP: f64 = 1_000.0;
 /// How often a client has asked for its task tells how long that took, so such counts are rounded.
@@ -119,7 +120,7 @@ fn is_poll(series: &str) -> bool {
 
 /// An autoscaler must see a new queue at once. That tells when a task began, but not when it ended.
 fn rises_early(line: &Line<'_>, series: &str, rise: f64) -> bool {
-    match line.is_of(&[&table::WORK]) {
+    match line.is_of(&[&table::WORK, &table::DEDICATED_WORK]) {
         true => series.contains("state=\"waiting\"") && rise > 0.0,
         false => rise >= INDEX_STEP,
     }

@@ -128,7 +128,23 @@ impl Ledger {
                     registered_at: self.meta.now,
                     lost_at: None,
                 };
-                self.register_worker(record, effects)
+                self.register_process(record, None, effects)
+            }
+            Command::RegisterRestricted(restricted) => {
+                require(self.rules.keeps_tenants_apart())?;
+                self.advance_now(restricted.worker.registered_at);
+                let record = Worker {
+                    state: WorkerState::Active,
+                    registered_at: self.meta.now,
+                    lost_at: None,
+                    ..restricted.worker.clone()
+                };
+                self.register_process(record, Some(restricted), effects)
+            }
+            Command::ChangeTenant { tenant, change, at } => {
+                require(self.rules.keeps_tenants_apart())?;
+                self.advance_now(*at);
+                self.change_tenant(*tenant, *change, effects)
             }
             Command::DrainWorker { worker, incarnation } => {
                 self.drain_worker(worker, *incarnation, effects)
@@ -390,12 +406,20 @@ impl Ledger {
         if !self.rules.has_tenants() || lease.started_at.is_some() {
             return Err(Rejection::StaleAttempt { task: id, attempt });
         }
-        let worker = lease.worker.clone();
+        self.take_back(id, effects);
+        Ok(Reply::Done)
+    }
+
+    /// Ends the task's lease, and stops its worker. This counts against neither of them.
+    pub(super) fn take_back(&mut self, id: TaskId, effects: &mut Effects) {
+        let Some(Lease { attempt, worker, .. }) = self.task(id).and_then(Task::lease).cloned()
+        else {
+            return;
+        };
         effects.events.push(Event::LeaseRecalled { task: id, attempt, worker });
         self.shares.note_recall(id, attempt);
         self.meta.counters.leases_returned += 1;
         self.put_back(id, AttemptEnd::Returned, effects);
-        Ok(Reply::Done)
     }
 
     fn check_worker_can_take(

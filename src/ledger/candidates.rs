@@ -2,9 +2,10 @@
 //! circuit.
 
 use super::digest::Digest;
-use super::ids::{CircuitId, Incarnation, WorkerId};
+use super::ids::{CircuitId, Incarnation, TenantId, WorkerId};
 use super::index::QueueKey;
 use super::record::{Worker, WorkerState};
+use super::shares::Side;
 use super::state::Ledger;
 use super::task::{AttemptEnd, AttemptRecord, Task};
 use super::versions::Needs;
@@ -45,6 +46,7 @@ pub enum CircuitPause {
 pub(super) struct Candidate<'a> {
     pub(super) member: &'a FleetMember,
     pub(super) record: &'a Worker,
+    pub(super) side: Side,
     leases: u64,
     /// The expected times of the leases of this round.
     pub(super) placed_ms: Vec<u64>,
@@ -105,14 +107,16 @@ fn failures(ledger: &Ledger, task: &Task, worker: &WorkerId) -> usize {
 pub(super) struct Candidates<'a> {
     /// Ordered by name.
     pub(super) all: Vec<Candidate<'a>>,
+    /// Only the workers of this side get tasks. The others still count as workers for a task.
+    pub(super) side: Side,
     /// The places of those that had room at the beginning of the round.
     with_room: Vec<usize>,
     /// How many have room now.
     room: usize,
     /// The slots of all candidates.
     slots: u64,
-    /// By circuit and witness program.
-    eligible: BTreeMap<(&'a CircuitId, Option<Digest>), Eligible>,
+    /// By circuit and witness program. For restricted workers, also by tenant.
+    eligible: BTreeMap<(&'a CircuitId, Option<Digest>, Option<TenantId>), Eligible>,
     ledger: &'a Ledger,
     /// Pending tasks that are not placed yet, of all circuits that have a key. See
     /// [`Self::count_waiting`].
@@ -136,7 +140,30 @@ impl<'a> Candidates<'a> {
     }
 
     pub(super) fn may_be_claimed(&self) -> bool {
-        self.all.iter().any(Candidate::may_be_claimed)
+        self.all.iter().any(|candidate| candidate.side == self.side && candidate.may_be_claimed())
+    }
+
+    /// Begins to give tasks to the workers of this side.
+    pub(super) fn turn_to(&mut self, side: Side) {
+        let is_open = |candidate: &Candidate| candidate.side == side && candidate.has_room();
+        let with_room = self.all.iter().enumerate().filter(|(_, candidate)| is_open(candidate));
+        self.with_room = with_room.map(|(place, _)| place).collect();
+        self.room = self.with_room.len();
+        self.side = side;
+        self.waiting = 0;
+        self.may_repeat = false;
+    }
+
+    /// The tenants that may get a restricted worker in this round: one of theirs has room, or they
+    /// may be quiet.
+    pub(super) fn clients(&self) -> BTreeSet<TenantId> {
+        let ledger = self.ledger;
+        let restricted = self.all.iter().filter(|candidate| candidate.side == Side::Restricted);
+        let clients = restricted.flat_map(|candidate| {
+            let may_get = |id: &TenantId| candidate.has_room() || ledger.usage(*id).running == 0;
+            ledger.clients_of(&candidate.member.worker).filter(may_get)
+        });
+        clients.filter(|tenant| ledger.usage(*tenant).open_tasks > 0).collect()
     }
 
     /// Counts the waiting tasks, for a round of at most `limit` leases. It only matters whether
@@ -183,7 +210,7 @@ impl<'a> Candidates<'a> {
     }
 
     /// What a worker needs for the task, or else for a usual task of the circuit.
-    fn needs(&self, circuit: &CircuitId, task: Option<&Task>) -> Needs {
+    fn needs(&self, circuit: &CircuitId, task: Option<&Task>) -> Needs<'a> {
         task.map_or_else(|| self.ledger.needs_of(circuit), |task| self.ledger.needs_of_task(task))
     }
 
@@ -191,7 +218,8 @@ impl<'a> Candidates<'a> {
     pub(super) fn claimable(&self, task: &Task) -> impl Iterator<Item = usize> {
         let (circuit, needed) = (&task.circuit, self.ledger.needs_of_task(task));
         let is_claimable = move |it: &Candidate| {
-            it.may_be_claimed()
+            it.side == self.side
+                && it.may_be_claimed()
                 && !it.member.pauses.contains_key(circuit)
                 && it.can_prove(circuit, needed)
         };
@@ -226,18 +254,31 @@ impl<'a> Candidates<'a> {
         if !self.have_room() {
             return None;
         }
-        let group = (circuit, task.and_then(|task| task.program));
+        let tenant = task.map(|task| task.tenant).filter(|_| self.side == Side::Restricted);
+        let group = (circuit, task.and_then(|task| task.program), tenant);
         let mut eligible = match self.eligible.remove(&group) {
             Some(eligible) => eligible,
-            None => self.sort(circuit, task),
+            None => self.sort(circuit, self.needs(circuit, task)),
         };
         let best = self.first_in(&mut eligible, circuit, task);
         self.eligible.insert(group, eligible);
         best
     }
 
-    fn sort(&self, circuit: &CircuitId, task: Option<&Task>) -> Eligible {
-        let needed = self.needs(circuit, task);
+    /// As [`Self::best`] among the shared workers, for a task that is about to be submitted. `None`
+    /// if restricted workers may get it, because other tasks may wait for these.
+    pub(super) fn best_for_new(&self, tenant: TenantId, circuit: &CircuitId) -> Option<usize> {
+        let needed = self.ledger.needs_for(tenant, circuit);
+        let is_own = |candidate: &Candidate| {
+            candidate.side == Side::Restricted && candidate.can_prove(circuit, needed)
+        };
+        if self.all.iter().any(is_own) {
+            return None;
+        }
+        self.first_in(&mut self.sort(circuit, needed), circuit, None)
+    }
+
+    fn sort(&self, circuit: &CircuitId, needed: Needs) -> Eligible {
         let cost = |place: &usize| {
             let candidate = self.all.get(*place).filter(|it| it.can_prove(circuit, needed))?;
             Some(Reverse(candidate.cost(circuit, *place)))
@@ -344,24 +385,26 @@ impl Ledger {
             all.extend(record.map(|record| Candidate {
                 member,
                 record,
+                side: self.side_of(&member.worker),
                 leases: leases.map_or(0, BTreeSet::len) as u64,
                 placed_ms: Vec::new(),
                 is_reserved: false,
                 trials: tried.filter(|circuit| member.pauses.contains_key(*circuit)).collect(),
             }));
         }
-        let with_room = all.iter().enumerate().filter(|(_, candidate)| candidate.has_room());
-        let with_room: Vec<usize> = with_room.map(|(place, _)| place).collect();
-        Candidates {
-            room: with_room.len(),
-            with_room,
+        let mut candidates = Candidates {
+            side: Side::Shared,
+            room: 0,
+            with_room: Vec::new(),
             slots: all.iter().map(Candidate::slots).sum(),
             all,
             eligible: BTreeMap::new(),
             ledger: self,
             waiting: 0,
             may_repeat: false,
-        }
+        };
+        candidates.turn_to(Side::Shared);
+        candidates
     }
 }
 

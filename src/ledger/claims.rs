@@ -87,7 +87,7 @@ impl Ledger {
         if let Some(place) = best.filter(is_soon) {
             return Some(Claim::Lease(place));
         }
-        let used_ms = self.shares.used_ms(task.tenant, clock_ms);
+        let used_ms = self.shares.used_ms(task.tenant, candidates.side, clock_ms);
         let offer = |place: usize| {
             let candidate = candidates.all.get(place)?;
             let (wait_ms, recalls) = self.make_way(&self.line(candidate, clock_ms), used_ms);

@@ -13,8 +13,9 @@ use super::ids::{
 };
 use super::labels::Labels;
 use super::record::{
-    ApiKey, ArchivePolicy, Circuit, CircuitField, KeyLabel, Policy, Quota, UserCircuit,
+    ApiKey, ArchivePolicy, Circuit, CircuitField, KeyLabel, Policy, Quota, UserCircuit, Worker,
 };
+use super::restriction::Restriction;
 use super::rules::RulesVersion;
 use super::task::{Checked, Effort, FailureCause, InputTag, Priority};
 use super::version_name::VersionName;
@@ -82,6 +83,8 @@ pub enum Command {
         version: Box<str>,
         at: UnixMillis,
     },
+    /// As [`Self::RegisterWorker`], for a worker that takes only some tasks.
+    RegisterRestricted(Box<RestrictedWorker>),
     /// Stops giving new tasks to a worker.
     DrainWorker {
         worker: WorkerId,
@@ -199,6 +202,12 @@ pub enum Command {
     SetQuota {
         tenant: TenantId,
         quota: Quota,
+    },
+    /// Changes some of a tenant's settings. Workers lose the work that they may no longer have.
+    ChangeTenant {
+        tenant: TenantId,
+        change: SettingsChange,
+        at: UnixMillis,
     },
     AddKey(Box<ApiKey>),
     /// Adds an API key that can only prove this circuit.
@@ -390,6 +399,23 @@ impl AttemptReport {
 pub struct CheckedKey {
     pub change: KeyChange,
     pub report: KeyReport,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RestrictedWorker {
+    /// Its `registered_at` is the leader's clock.
+    pub worker: Worker,
+    pub restriction: Restriction,
+    pub memory_bytes: u64,
+}
+
+/// A setting that is `None` stays. With `Some(None)`, that of the cluster applies again.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SettingsChange {
+    pub has_dedicated_workers: Option<bool>,
+    pub retention_age_ms: Option<Option<u64>>,
+    pub retention_min_ms: Option<Option<u64>>,
+    pub archive_age_ms: Option<Option<u64>>,
 }
 
 /// What happens with a key that was checked.

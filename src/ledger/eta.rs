@@ -2,6 +2,8 @@
 
 use super::ids::{CircuitId, TaskId, UnixMillis};
 use super::query::WaitingFor;
+use super::record::{Worker, WorkerState};
+use super::shares::Side;
 use super::state::Ledger;
 use super::task::{Lease, Task, TaskState};
 
@@ -47,6 +49,7 @@ impl Ledger {
                     waiting_for == Some(WaitingFor::FreeWorker) && !self.is_hopeless(task, now);
                 let ahead = ahead.filter(|_| is_queued);
                 ahead.and_then(|ahead| {
+                    let slots = self.slots_for(task, slots);
                     estimate.wait_ms(self.leases_before(task, now), &ahead, slots)
                 })
             }
@@ -75,11 +78,25 @@ impl Ledger {
     ) -> impl Iterator<Item = (TaskId, &Lease)> {
         let is_quiet = self.usage(task.tenant).running == 0
             && task.sequence > self.shares.quiet_after(task.tenant);
-        let used_ms = self.used_ms(task.tenant, now);
-        self.leases().filter(move |(id, _)| {
+        let side = self.only_restricted_for(task).map_or(Side::Shared, |_| Side::Restricted);
+        let used_ms = self.shares.used_ms(task.tenant, side, self.share_clock_ms(now));
+        let access = self.access(task.tenant);
+        self.leases().filter(move |(id, lease)| {
             let charge = is_quiet.then(|| self.shares.charge(*id)).flatten();
-            !charge.is_some_and(|charge| self.is_recallable(*id, charge, used_ms))
+            access.admits(&lease.worker, &task.circuit)
+                && !charge.is_some_and(|charge| self.is_recallable(*id, charge, used_ms))
         })
+    }
+
+    /// The part of all `slots` that restrictions leave to the task. The ledger knows only each
+    /// worker's capacity.
+    fn slots_for(&self, task: &Task, slots: u64) -> u64 {
+        let access = self.access(task.tenant);
+        let active = || self.workers().filter(|worker| worker.state == WorkerState::Active);
+        let capacity = |worker: &Worker| u64::from(worker.capacity);
+        let own = active().filter(|worker| access.admits(&worker.id, &task.circuit));
+        let all: u64 = active().map(capacity).sum();
+        slots.saturating_mul(own.map(capacity).sum()).div_ceil(all.max(1))
     }
 }
 

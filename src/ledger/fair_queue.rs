@@ -1,8 +1,9 @@
 //! The order in which pending tasks get workers. Placement and its forecast both read it from here.
 
 use super::digest::Digest;
-use super::ids::{CircuitId, TenantId, UnixMillis};
+use super::ids::{CircuitId, TaskId, TenantId, UnixMillis};
 use super::index::{QueueKey, Ready};
+use super::shares::Side;
 use super::state::Ledger;
 use super::task::{Task, TaskState};
 use super::turns::Turn;
@@ -17,6 +18,9 @@ use std::iter::Peekable;
 /// A tenant or a circuit is examined only when it may have the next task.
 pub(super) struct FairQueue<'a> {
     ledger: &'a Ledger,
+    side: Side,
+    /// The tasks that the other side has taken in this round.
+    taken: BTreeSet<TaskId>,
     /// The tenants that were examined.
     tenants: BTreeMap<TenantId, TenantQueue<'a>>,
     /// The turns of the others.
@@ -70,15 +74,43 @@ impl<'a> TenantQueue<'a> {
 }
 
 impl<'a> FairQueue<'a> {
+    /// The queues for the shared workers.
     pub(super) fn new(ledger: &'a Ledger, now: UnixMillis) -> Self {
+        let mut fair = Self::with_due(ledger, now, Side::Shared, |id| !ledger.is_dedicated(id));
+        fair.unexamined = ledger.shares.turns.in_order().peekable();
+        fair
+    }
+
+    /// The queues of these tenants, for restricted workers.
+    pub(super) fn restricted(
+        ledger: &'a Ledger,
+        now: UnixMillis,
+        tenants: &BTreeSet<TenantId>,
+    ) -> Self {
+        let mut fair = Self::with_due(ledger, now, Side::Restricted, |id| tenants.contains(&id));
+        for tenant in tenants.iter().filter(|tenant| ledger.index.heads.contains_key(tenant)) {
+            fair.tenant(*tenant);
+        }
+        fair
+    }
+
+    /// A queue that has only the tasks whose back-off has just ended, and their tenants.
+    fn with_due(
+        ledger: &'a Ledger,
+        now: UnixMillis,
+        side: Side,
+        is_served: impl Fn(TenantId) -> bool,
+    ) -> Self {
         // The leader's clock may be behind the ledger's, which decides about leases. Without this
         // line, a task that is overdue by the ledger's clock would be proposed and rejected again
         // and again, in the place of other tasks.
         let now = now.max(ledger.meta.now);
         let mut fair = Self {
             ledger,
+            side,
+            taken: BTreeSet::new(),
             tenants: BTreeMap::new(),
-            unexamined: ledger.shares.turns.in_order().peekable(),
+            unexamined: btree_set::Iter::default().peekable(),
             examined_max: usize::MAX,
             turns: BinaryHeap::new(),
             unsorted: Vec::new(),
@@ -92,7 +124,7 @@ impl<'a> FairQueue<'a> {
             .iter()
             .take_while(|(not_before, _)| *not_before <= now)
             .filter_map(|(_, id)| ledger.tasks.get(id))
-            .filter(|task| ledger.circuits.contains_key(&task.circuit));
+            .filter(|task| is_served(task.tenant) && ledger.circuits.contains_key(&task.circuit));
         let mut due_by_tenant: BTreeMap<TenantId, Vec<QueueKey>> = BTreeMap::new();
         for task in due {
             due_by_tenant.entry(task.tenant).or_default().push(QueueKey::from_task(task));
@@ -106,9 +138,10 @@ impl<'a> FairQueue<'a> {
 
     fn tenant(&mut self, id: TenantId) -> &mut TenantQueue<'a> {
         let (ledger, clock_ms, unsorted) = (self.ledger, self.clock_ms, &mut self.unsorted);
+        let side = self.side;
         self.tenants.entry(id).or_insert_with(|| {
             let mut tenant = TenantQueue {
-                used_ms: ledger.shares.used_ms(id, clock_ms),
+                used_ms: ledger.shares.used_ms(id, side, clock_ms),
                 quiet_after: ledger.shares.quiet_after(id),
                 running: ledger.usage(id).running,
                 running_max: ledger.running_max(id),
@@ -152,7 +185,7 @@ impl<'a> FairQueue<'a> {
     /// Whether the first task of some queue is one of a quiet tenant.
     pub(super) fn has_quiet(&self) -> bool {
         // The ledger's turns lack the tasks whose back-off has just ended.
-        self.ledger.shares.turns.has_quiet()
+        self.side == Side::Shared && self.ledger.shares.turns.has_quiet()
             || self.tenants.values().any(|tenant| {
                 tenant.heads.iter().any(|Reverse((key, _))| tenant.is_quiet_for(key.sequence))
             })
@@ -160,6 +193,8 @@ impl<'a> FairQueue<'a> {
 
     /// Skips all other tasks that need the same of a worker, or only those of one tenant.
     pub(super) fn skip(&mut self, task: &'a Task, tenant: Option<TenantId>) {
+        // Each tenant has other restricted workers.
+        let tenant = if self.side == Side::Restricted { Some(task.tenant) } else { tenant };
         self.skipped.insert((&task.circuit, task.program, tenant));
         let is_skipped = |(circuit, sets): (&'a CircuitId, &Ready)| {
             // Only a user's circuit has programs, and only the others have many tenants.
@@ -176,9 +211,18 @@ impl<'a> FairQueue<'a> {
     /// empty.
     pub(super) fn placed(&mut self, task: &Task) {
         let shares = &self.ledger.shares;
+        let side = self.side;
         let tenant = self.tenant(task.tenant);
         tenant.running += 1;
-        tenant.used_ms = shares.used_with(tenant.used_ms, &task.circuit);
+        tenant.used_ms = shares.used_with(tenant.used_ms, side, &task.circuit);
+    }
+
+    /// Leaves out a task that a restricted worker gets in this round. It counts for the quota.
+    pub(super) fn leave_out(&mut self, task: &Task) {
+        if !self.ledger.is_dedicated(task.tenant) {
+            self.taken.insert(task.id);
+            self.tenant(task.tenant).running += 1;
+        }
     }
 
     /// Takes the tenant whose turn it is.
@@ -222,7 +266,7 @@ impl<'a> FairQueue<'a> {
                 tenant.refill(queue);
             }
             let is_overdue = task.deadline.is_some_and(|deadline| deadline <= self.now);
-            if !is_skipped && !is_overdue {
+            if !is_skipped && !is_overdue && !self.taken.contains(&task.id) {
                 return Some(task);
             }
         }

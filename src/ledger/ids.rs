@@ -75,6 +75,7 @@ number!(
 impl TenantId {
     /// The tenant of the operators, and of every request without an API key.
     pub const DEFAULT: Self = Self(0);
+    pub const DEFAULT_NAME: &str = "default";
 }
 
 impl UnixMillis {

@@ -1,9 +1,10 @@
 //! The indices of the tasks. They depend only on the records and on the ledger's clock. A replica
 //! that was restored from a snapshot must decide exactly like one that applied every command.
 
+use super::ageing::Ageing;
 use super::digest::Digest;
 use super::ids::{CircuitId, IdempotencyKey, TaskId, TenantId, UnixMillis, WebhookId, WorkerId};
-use super::record::Policy;
+use super::record::{Policy, Retention};
 use super::task::{FailureReason, Priority, Task, TaskState, TaskStatus};
 use super::webhooks::{Delivery, DeliveryId, MessageId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -66,6 +67,12 @@ impl Finished {
     pub(super) fn oldest_of_largest(&self) -> Option<(UnixMillis, TaskId)> {
         let (_, largest) = self.by_count.last()?;
         self.by_tenant.get(largest)?.first().copied()
+    }
+
+    /// The oldest task of each tenant that has at least so many. The largest tenant comes first.
+    pub(super) fn oldest_of_each(&self, least: u64) -> impl Iterator<Item = (UnixMillis, TaskId)> {
+        let large = self.by_count.iter().rev().take_while(move |(count, _)| *count >= least);
+        large.filter_map(|(_, tenant)| self.by_tenant.get(tenant)?.first().copied())
     }
 
     pub(super) fn count_of(&self, tenant: TenantId) -> u64 {
@@ -224,6 +231,7 @@ pub(super) struct Indices {
     pub(super) pinned: BTreeMap<(CircuitId, Digest), BTreeSet<(u64, TaskId)>>,
     /// Finished tasks, oldest first.
     pub(super) finished: BTreeSet<(UnixMillis, TaskId)>,
+    pub(super) ageing: Ageing,
     /// Finished tasks that were cancelled, or failed because their deadline passed.
     pub(super) abandoned: Finished,
     /// Completed tasks whose proofs are unread.
@@ -299,6 +307,7 @@ impl Indices {
                 self.finished.insert((*at, task.id));
                 self.wide_of(task).insert(task, *at);
                 self.by_end(task).insert(task.tenant, (*at, task.id));
+                self.note_oldest(task.tenant);
             }
         }
         if task.is_open() {
@@ -342,6 +351,7 @@ impl Indices {
                 self.finished.remove(&(*at, task.id));
                 self.wide_of(task).remove(task, *at);
                 self.by_end(task).remove(task.tenant, (*at, task.id));
+                self.note_oldest(task.tenant);
             }
         }
         if task.is_open() {
@@ -433,6 +443,16 @@ impl Indices {
     /// Each finished task is in one of these.
     pub(super) const fn finished_by_tenant(&self) -> [&Finished; 3] {
         [&self.unread, &self.results, &self.abandoned]
+    }
+
+    fn note_oldest(&mut self, tenant: TenantId) {
+        let firsts = self.finished_by_tenant().map(|kind| kind.by_tenant.get(&tenant)?.first());
+        let oldest = firsts.into_iter().flatten().min().copied();
+        self.ageing.set_oldest(tenant, oldest);
+    }
+
+    pub(super) fn set_retention(&mut self, tenant: TenantId, retention: Retention) {
+        self.ageing.set_retention(tenant, retention);
     }
 
     fn by_end(&mut self, task: &Task) -> &mut Finished {

@@ -58,7 +58,8 @@ impl Ledger {
             self.check_task(task)?;
         }
         self.check_identities()?;
-        if let Some(problem) = self.deletion_problem().or_else(|| self.history_problem()) {
+        let problem = self.deletion_problem().or_else(|| self.history_problem());
+        if let Some(problem) = problem.or_else(|| self.restriction_problem()) {
             return Err(InvariantViolation::Identity(problem));
         }
         if let Some(problem) = self.outbox_problem() {

@@ -16,6 +16,7 @@
 
 mod activity;
 mod admission;
+mod ageing;
 mod apply;
 mod archive;
 mod audit;
@@ -63,6 +64,8 @@ mod query;
 mod record;
 mod replays;
 mod restore;
+mod restricted;
+mod restriction;
 mod retry;
 mod revisions;
 mod rollback;
@@ -77,6 +80,7 @@ pub mod stored;
 mod submit;
 mod task;
 mod tenant_deletion;
+mod tenant_settings;
 mod tenants;
 mod time;
 mod turns;
@@ -109,6 +113,7 @@ pub use command::{
     AttemptReport, BlobCommand, CheckedKey, Command, KeyChange, NewTask, PreparationCommand,
     ProvenResult, PutCircuit, Reported, Rollback, TaskOptions,
 };
+pub use command::{RestrictedWorker, SettingsChange};
 pub use conventions::Conventions;
 pub use digest::{Digest, DigestError};
 pub use eta::Outlook;
@@ -135,8 +140,10 @@ pub use record::{
     WORKER_CAPACITY_MAX, Worker, WorkerState,
 };
 pub use record::{Gone, KeptVersion, KeyLabel, Revision, RevisionState};
+pub use record::{Retention, SettingsRecord, TenantSettings, WorkerRestriction};
 pub use replays::MISMATCHES_MAX;
 pub use restore::RestoreError;
+pub use restriction::{CircuitPattern, Restriction};
 pub use room::InputBytes;
 pub use rules::RulesVersion;
 pub use state::Ledger;
@@ -153,3 +160,4 @@ pub use webhooks::{
     Delivery, DeliveryId, MessageId, SendReport, SendResult, SigningSecret, TaskEnd, Webhook,
     WebhookCommand,
 };
+pub use work::{Work, WorkByPool};

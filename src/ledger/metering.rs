@@ -2,19 +2,20 @@
 
 use super::ids::{TaskId, TenantId, UnixMillis};
 use super::record::Policy;
-use super::shares::Shares;
+use super::shares::{Shares, Side};
 use super::state::Ledger;
+use super::task::Task;
 use super::turns::{Turn, Turns};
 
 /// The longest step of the account's clock. It keeps all sums of times far from overflow.
 const STEP_MS_MAX: u64 = 24 * 3_600_000;
 
 impl Ledger {
-    /// The tenant's place in the order in which tenants get workers: the smallest value is next.
-    /// Differences between busy tenants are milliseconds of worker time.
+    /// The tenant's place in the order in which tenants get shared workers: the smallest value is
+    /// next. Differences between busy tenants are milliseconds of worker time.
     #[must_use]
     pub fn used_ms(&self, tenant: TenantId, now: UnixMillis) -> u64 {
-        self.shares.used_ms(tenant, self.share_clock_ms(now))
+        self.shares.used_ms(tenant, Side::Shared, self.share_clock_ms(now))
     }
 
     /// The account's clock at this time. It leaves out gaps, so no tenant pays for an outage or a
@@ -28,23 +29,31 @@ impl Ledger {
     /// Enters the change of a task into the account.
     pub(super) fn meter(&mut self, id: TaskId) {
         self.shares.clock = (self.share_clock_ms(self.meta.now), self.meta.now);
-        let Self { tasks, shares, index, circuits, meta, .. } = self;
+        let lease = self.task(id).and_then(Task::lease);
+        let side = lease.map_or(Side::Shared, |lease| self.side_of(&lease.worker));
+        let Self { tenant_settings, tasks, shares, index, circuits, meta, .. } = self;
         let Some(task) = tasks.get(&id) else { return };
         let counted = shares.charge(id).map(|charge| charge.attempt);
         let current = task.lease().map(|lease| lease.attempt);
         if counted.is_some() && counted != current {
             shares.end(task, meta.sequence, |worker| index.leases_of(worker) == 0);
             if index.ready.is_empty() {
-                shares.forgive(task.tenant);
+                shares.forgive(task.tenant, Side::Restricted);
+            }
+            let is_dedicated = |tenant| {
+                tenant_settings.get(tenant).is_some_and(|own| own.settings.has_dedicated_workers)
+            };
+            if index.heads.keys().all(is_dedicated) {
+                shares.forgive(task.tenant, Side::Shared);
             }
             // Tenants and circuits can be deleted, so their names have no bound.
-            shares.trim_tenants(2 * Policy::TENANTS_MAX, |it| index.usage.contains_key(it));
+            shares.trim_tenants(4 * Policy::TENANTS_MAX, |it| index.usage.contains_key(it));
             shares.trim_circuits(2 * Policy::CIRCUITS_MAX, |it| circuits.contains_key(it));
         }
         if let Some(lease) = task.lease() {
             if counted != current {
                 let is_only = index.usage.get(&task.tenant).is_some_and(|it| it.running == 1);
-                shares.grant(task, lease, is_only);
+                shares.grant(task, lease, side, is_only);
             }
             if lease.started_at.is_some() {
                 shares.start(task);
@@ -63,7 +72,7 @@ impl Ledger {
         let mut leases: Vec<_> = leases.collect();
         leases.sort_by_key(|(task, lease)| (lease.granted_at, task.sequence));
         for (task, lease) in leases {
-            shares.hold(task, lease, false);
+            shares.hold(task, lease, self.side_of(&lease.worker), false);
             if lease.started_at.is_some() {
                 shares.start(task);
             }
@@ -71,13 +80,16 @@ impl Ledger {
         shares
     }
 
-    /// The tenant's turn, and whether it is quiet.
+    /// The tenant's turn at the shared workers, and whether it is quiet.
     fn turn_of(&self, tenant: TenantId) -> Option<(Turn, bool)> {
         let (heads, running) = (self.index.heads.get(&tenant)?, self.usage(tenant).running);
-        let first = heads.first().filter(|_| running < self.running_max(tenant))?;
+        let first = heads
+            .first()
+            .filter(|_| running < self.running_max(tenant) && !self.is_dedicated(tenant))?;
         let quiet_after = self.shares.quiet_after(tenant);
         let is_quiet = running == 0 && heads.iter().rev().any(|it| it.sequence > quiet_after);
-        Some(((self.shares.used_ms(tenant, self.shares.clock.0), *first, tenant), is_quiet))
+        let used_ms = self.shares.used_ms(tenant, Side::Shared, self.shares.clock.0);
+        Some(((used_ms, *first, tenant), is_quiet))
     }
 
     /// Must follow every change of the tenant's open tasks, its account or its quota.

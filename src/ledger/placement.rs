@@ -5,7 +5,9 @@ use super::candidates::{Candidate, Candidates, FleetMember};
 use super::claims::{CLAIMS_MAX, Claim, Recall};
 use super::deadlines::Lateness;
 use super::fair_queue::FairQueue;
-use super::ids::{Attempt, CircuitId, Incarnation, TaskId, UnixMillis, WorkerId};
+use super::ids::{Attempt, CircuitId, Incarnation, TaskId, TenantId, UnixMillis, WorkerId};
+use super::record::Worker;
+use super::shares::Side;
 use super::state::Ledger;
 use super::task::Task;
 use std::collections::{BTreeSet, VecDeque};
@@ -69,20 +71,42 @@ impl Ledger {
     #[must_use]
     pub fn plan(&self, fleet: &[FleetMember], now: UnixMillis, limit: usize) -> Plan {
         let (mut candidates, mut plan) = (self.candidates(fleet), Plan::default());
-        let clock_ms = self.share_clock_ms(now);
-        let mut claims_left = 0;
         if self.has_rivals() {
-            plan.recalls = self.recalls_for_held(&candidates, clock_ms);
-            claims_left = CLAIMS_MAX;
-        } else if !candidates.have_room() {
-            return plan;
+            plan.recalls = self.recalls_for_held(&candidates, self.share_clock_ms(now));
         }
+        // Restricted workers choose first, which leaves the shared ones to tenants without any.
+        let clients = candidates.clients();
+        if !clients.is_empty() {
+            candidates.turn_to(Side::Restricted);
+            let queue = FairQueue::restricted(self, now, &clients);
+            self.fill(&mut plan, &mut candidates, queue, now, limit);
+            candidates.turn_to(Side::Shared);
+        }
+        if self.has_rivals() || candidates.have_room() {
+            let mut queue = FairQueue::new(self, now);
+            let taken = plan.placements.iter().filter_map(|placement| self.task(placement.task));
+            taken.for_each(|task| queue.leave_out(task));
+            self.fill(&mut plan, &mut candidates, queue, now, limit);
+        }
+        plan.recalls.sort_by_key(|recall| recall.task);
+        plan.recalls.dedup();
+        plan
+    }
+
+    /// Adds the leases and recalls for the workers of one side.
+    fn fill<'a>(
+        &'a self,
+        plan: &mut Plan,
+        candidates: &mut Candidates<'a>,
+        mut queue: FairQueue<'a>,
+        now: UnixMillis,
+        limit: usize,
+    ) {
+        let clock_ms = self.share_clock_ms(now);
         candidates.count_waiting(limit);
-        let (mut queue, mut passed_over) = (FairQueue::new(self, now), VecDeque::new());
+        let mut passed_over = VecDeque::new();
         let mut lateness = Lateness::new(self, now);
-        if !queue.has_quiet() {
-            claims_left = 0;
-        }
+        let mut claims_left = if self.has_rivals() && queue.has_quiet() { CLAIMS_MAX } else { 0 };
         while plan.placements.len() < limit {
             if !candidates.have_room() {
                 if claims_left == 0 || !candidates.may_be_claimed() {
@@ -101,7 +125,7 @@ impl Ledger {
             }
             let mut best = candidates.best(&task.circuit, Some(task));
             if claims_left > 0 && queue.is_quiet(task) {
-                match self.claim(task, &candidates, best, clock_ms) {
+                match self.claim(task, candidates, best, clock_ms) {
                     Some(Claim::Lease(place)) => best = Some(place),
                     Some(Claim::Reserve(place, recalls)) => {
                         claims_left -= 1;
@@ -117,7 +141,7 @@ impl Ledger {
             {
                 continue;
             }
-            if let Some(placement) = best.and_then(|place| lease(&mut candidates, place, task)) {
+            if let Some(placement) = best.and_then(|place| lease(candidates, place, task)) {
                 queue.placed(task);
                 plan.placements.push(placement);
             } else if !candidates.may_repeat {
@@ -131,11 +155,8 @@ impl Ledger {
                 }
             }
         }
-        plan.fill_idle_slots(lateness.into_doubtful(), &mut candidates, &mut queue, limit);
-        plan.recalls.sort_by_key(|recall| recall.task);
-        plan.recalls.dedup();
-        plan.tenants_examined = queue.examined();
-        plan
+        plan.fill_idle_slots(lateness.into_doubtful(), candidates, &mut queue, limit);
+        plan.tenants_examined += queue.examined();
     }
 
     /// The leases of [`Self::plan`].
@@ -150,8 +171,8 @@ impl Ledger {
         self.plan(fleet, now, usize::MAX).recalls.pop()
     }
 
-    /// Whether a task that is submitted now may get a worker at once. It may not while any other
-    /// task waits that could go first, because the tenants' used time must decide between the two.
+    /// Whether a task that is submitted now may get a shared worker at once. It may not while
+    /// another task waits that could go first, because the tenants' used time must decide.
     #[must_use]
     pub fn has_vacancy(&self, fleet: &[FleetMember], now: UnixMillis) -> bool {
         self.candidates(fleet).have_room() && FairQueue::new(self, now).next().is_none()
@@ -162,10 +183,11 @@ impl Ledger {
     pub fn vacancy<'a>(
         &'a self,
         fleet: &'a [FleetMember],
+        tenant: TenantId,
         circuit: &CircuitId,
     ) -> Option<&'a FleetMember> {
-        let mut candidates = self.candidates(fleet);
-        let best = candidates.best(&self.circuits.get(circuit)?.id, None)?;
+        let candidates = self.candidates(fleet);
+        let best = candidates.best_for_new(tenant, &self.circuits.get(circuit)?.id)?;
         Some(candidates.all.get(best)?.member)
     }
 
@@ -181,10 +203,9 @@ impl Ledger {
         let candidates = self.candidates(fleet);
         let is_stopped = |circuit: &&CircuitId| {
             let sets = self.index.ready.get(*circuit).into_iter().flat_map(|it| it.values());
-            let tasks = sets.filter_map(|tasks| self.task(tasks.first()?.task));
-            // Tasks that need no program have the most workers.
-            let task = tasks.min_by_key(|task| task.program);
-            candidates.eligible(circuit, task).next().is_none()
+            let mut tasks = sets.filter_map(|tasks| self.task(tasks.first()?.task)).peekable();
+            let has_none = |task| candidates.eligible(circuit, task).next().is_none();
+            if tasks.peek().is_none() { has_none(None) } else { tasks.map(Some).all(has_none) }
         };
         let paused: BTreeSet<_> = fleet.iter().flat_map(|member| member.pauses.keys()).collect();
         paused.into_iter().filter(is_stopped).cloned().collect()
@@ -200,17 +221,32 @@ impl Ledger {
         memory_max: Option<u64>,
         stopped: &[CircuitId],
     ) -> Option<Vec<&Task>> {
-        let mut queue = FairQueue::new(self, now);
+        let own = self.only_restricted_for(task);
+        let mut queue = match &own {
+            Some(own) => {
+                let clients = own.iter().flat_map(|worker| self.clients_of(&worker.id));
+                FairQueue::restricted(self, now, &clients.collect())
+            }
+            None => FairQueue::new(self, now),
+        };
         // The tenant's quota does not change the order of its tasks.
         queue.ignore_quota(task.tenant)?;
-        let (mut ahead, mut seen) = (Vec::new(), BTreeSet::from([(&task.circuit, task.program)]));
+        let group = |task: &Task| {
+            (task.circuit.clone(), task.program, own.is_some().then_some(task.tenant))
+        };
+        let goes_elsewhere = |next: &Task| {
+            let suits = |worker: &&Worker| self.needs_of_task(next).suit(worker, &next.circuit);
+            own.as_ref().is_some_and(|own| !own.iter().any(suits))
+        };
+        let (mut ahead, mut seen) = (Vec::new(), BTreeSet::from([group(task)]));
         while ahead.len() <= AHEAD_MAX {
             let next = queue.next()?;
             if next.id == task.id {
                 return Some(ahead);
             }
-            if seen.insert((&next.circuit, next.program))
+            if seen.insert(group(next))
                 && (stopped.contains(&next.circuit)
+                    || goes_elsewhere(next)
                     || self.missing_worker_for(next, memory_max).is_some())
             {
                 queue.skip(next, None);
@@ -220,6 +256,15 @@ impl Ledger {
             }
         }
         None
+    }
+
+    /// The workers for a task that no shared worker will get. `None` for any other task.
+    pub(super) fn only_restricted_for<'a>(&'a self, task: &'a Task) -> Option<Vec<&'a Worker>> {
+        let needs = self.needs_of_task(task);
+        let restricted = |worker: &'a Worker| self.restriction_of(&worker.id).map(|_| worker);
+        let own: Vec<_> =
+            self.suited(&task.circuit, needs).map(restricted).collect::<Option<_>>()?;
+        (!own.is_empty() || !needs.allow_shared_workers()).then_some(own)
     }
 }
 

@@ -39,6 +39,7 @@ impl Ledger {
                 };
                 let known = self.preparation(&job.circuit).filter(is_next);
                 let known = known.filter(|_| self.is_running(worker, *session));
+                let known = known.filter(|_| self.may_prepare(worker, &job.circuit));
                 let state = PreparationState::Running { worker: worker.clone(), session: *session };
                 let known = known.ok_or(Rejection::CircuitConflict)?.clone();
                 Preparation { job: job.clone(), state, ..known }

@@ -45,6 +45,8 @@ pub enum WaitingFor {
     },
     /// The task needs a witness program that no active worker has.
     WorkerWithProgram(CircuitId),
+    /// The tenant may use only workers that name it, and none of them is active for the circuit.
+    DedicatedWorker(CircuitId),
 }
 
 /// How many tasks are examined for one page. A filter for a rare status must not block the ledger
@@ -205,17 +207,43 @@ impl Ledger {
         needs: Needs,
         memory_max: Option<u64>,
     ) -> Option<WaitingFor> {
-        let can_prove = |w: &Worker| w.state == WorkerState::Active && needs.suit(w, circuit);
-        if !self.workers.values().any(can_prove) {
-            return Some(match needs.program {
-                Some(_) => WaitingFor::WorkerWithProgram(circuit.clone()),
-                None => WaitingFor::WorkerForCircuit(circuit.clone()),
-            });
-        }
-        let needed_bytes = needs.memory_bytes;
-        let largest_bytes = memory_max.filter(|largest| *largest < needed_bytes)?;
         let circuit = circuit.clone();
-        Some(WaitingFor::WorkerWithMemory { circuit, needed_bytes, largest_bytes })
+        let Some(largest_bytes) = self.largest_for(&circuit, needs, memory_max) else {
+            return Some(match needs.program {
+                Some(_) => WaitingFor::WorkerWithProgram(circuit),
+                None if needs.allow_shared_workers() => WaitingFor::WorkerForCircuit(circuit),
+                None => WaitingFor::DedicatedWorker(circuit),
+            });
+        };
+        let needed_bytes = needs.memory_bytes;
+        let lack = WaitingFor::WorkerWithMemory { circuit, needed_bytes, largest_bytes };
+        (largest_bytes < needed_bytes).then_some(lack)
+    }
+
+    /// The memory of the largest active worker that suits the needs, or `u64::MAX` if that is not
+    /// known. `memory_max` is that of the largest shared one. `None` if no worker suits.
+    #[must_use]
+    pub fn largest_for(
+        &self,
+        circuit: &CircuitId,
+        needs: Needs,
+        memory_max: Option<u64>,
+    ) -> Option<u64> {
+        let is_shared = |worker: &Worker| self.restriction_of(&worker.id).is_none();
+        let has_shared = needs.allow_shared_workers() && self.suited(circuit, needs).any(is_shared);
+        let own = self.restricted_workers().filter(|(worker, _)| needs.suit(worker, circuit));
+        let shared = has_shared.then_some(memory_max.unwrap_or(u64::MAX));
+        own.map(|(_, record)| record.memory_bytes).chain(shared).max()
+    }
+
+    /// The active workers that suit the needs.
+    pub(super) fn suited<'a>(
+        &'a self,
+        circuit: &'a CircuitId,
+        needs: Needs<'a>,
+    ) -> impl Iterator<Item = &'a Worker> {
+        let active = self.workers.values().filter(|worker| worker.state == WorkerState::Active);
+        active.filter(move |worker| needs.suit(worker, circuit))
     }
 
     /// How many tasks of the same tenant are before this one in the queue. `None` if the task is
@@ -324,10 +352,12 @@ impl Ledger {
     /// The waiting tasks, in groups that need the same of a worker: a task of each group, and the
     /// group's size.
     pub fn waiting_groups(&self) -> impl Iterator<Item = (&Task, u64)> {
-        self.index.ready.values().flat_map(|ready| {
+        let apart = self.tenants_apart();
+        self.index.ready.values().flat_map(move |ready| {
             let mut groups = BTreeMap::new();
-            for ((_, program), tasks) in ready {
-                groups.entry(program).or_insert((tasks.first(), 0)).1 += tasks.len() as u64;
+            for ((tenant, program), tasks) in ready {
+                let group = (program, apart.get(tenant).copied());
+                groups.entry(group).or_insert((tasks.first(), 0)).1 += tasks.len() as u64;
             }
             groups.into_values().filter_map(|(key, count)| Some((self.task(key?.task)?, count)))
         })

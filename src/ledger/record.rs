@@ -9,6 +9,7 @@ use super::ids::{
     Attempt, CircuitId, Incarnation, KeyId, LogIndex, TaskId, TenantId, TenantName, UnixMillis,
     WebhookId, WorkerId,
 };
+use super::restriction::Restriction;
 use super::rules::RulesVersion;
 use super::task::Task;
 use super::usage_table::{UsageKey, UsageRow};
@@ -305,6 +306,18 @@ pub struct Worker {
     pub lost_at: Option<UnixMillis>,
 }
 
+/// What a worker's process is restricted to.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct WorkerRestriction {
+    pub worker: WorkerId,
+    pub restriction: Restriction,
+    /// The first tenant that had each name since the process registered. A later one is another
+    /// party, which must not inherit the worker.
+    pub tenants: BTreeMap<TenantId, TenantName>,
+    /// The leader reports only the memory of the largest shared worker.
+    pub memory_bytes: u64,
+}
+
 /// The limits of an enabled archive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ArchivePolicy {
@@ -416,6 +429,8 @@ pub enum RecordKey {
     Audit(u64),
     KnownMember(u64),
     WebhookFilter(TenantId, WebhookId),
+    WorkerRestriction(WorkerId),
+    TenantSettings(TenantId),
 }
 
 /// See [`RecordKey::Meta`].
@@ -497,6 +512,8 @@ pub enum Record {
     WithdrawnKey(Digest),
     Audit(Box<AuditEntry>),
     KnownMember(u64, KnownMember),
+    WorkerRestriction(Box<WorkerRestriction>),
+    TenantSettings(SettingsRecord),
 }
 
 impl Record {
@@ -534,6 +551,8 @@ impl Record {
             Self::Unmeasured(attempt) => RecordKey::Unmeasured(attempt.task),
             Self::Audit(entry) => RecordKey::Audit(entry.number),
             Self::KnownMember(number, _) => RecordKey::KnownMember(*number),
+            Self::WorkerRestriction(own) => RecordKey::WorkerRestriction(own.worker.clone()),
+            Self::TenantSettings(own) => RecordKey::TenantSettings(own.tenant),
         }
     }
 }
@@ -555,6 +574,32 @@ pub struct UnmeasuredAttempt {
     pub attempt: Attempt,
     pub worker: WorkerId,
     pub ended_at: UnixMillis,
+}
+
+/// What is set for one tenant, besides its quota.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TenantSettings {
+    /// Whether only workers that name the tenant get its work.
+    pub has_dedicated_workers: bool,
+    pub retention: Retention,
+    /// How long the archive keeps its tasks of every status.
+    pub archive_age_ms: Option<u64>,
+}
+
+/// What replaces the times of the [`Policy`] for one tenant.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Retention {
+    pub age_ms: Option<u64>,
+    pub min_ms: Option<u64>,
+}
+
+/// It stays as long as the record of its tenant's deletion, because the archive keeps the tasks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SettingsRecord {
+    pub tenant: TenantId,
+    /// When the tenant was created. Older rows of the archive with its number are not its own.
+    pub created_at: UnixMillis,
+    pub settings: TenantSettings,
 }
 
 /// What stays of a deleted tenant.

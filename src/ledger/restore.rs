@@ -95,6 +95,12 @@ impl Ledger {
             RecordKey::WithdrawnKey(place) => {
                 self.withdrawn_keys.get(place).copied().map(Record::WithdrawnKey)
             }
+            RecordKey::WorkerRestriction(id) => {
+                self.restrictions.get(id).cloned().map(Box::new).map(Record::WorkerRestriction)
+            }
+            RecordKey::TenantSettings(id) => {
+                self.tenant_settings.get(id).copied().map(Record::TenantSettings)
+            }
         }
     }
 
@@ -135,6 +141,8 @@ impl Ledger {
                     Record::WebhookFilter(*tenant, *id, filter.clone())
                 }),
             )
+            .chain(self.restrictions.values().cloned().map(Box::new).map(Record::WorkerRestriction))
+            .chain(self.tenant_settings.values().copied().map(Record::TenantSettings))
     }
 
     /// Builds a ledger from its records, in any order. Without records, the result is a new ledger.
@@ -218,6 +226,10 @@ impl Ledger {
                 self.version_names.insert((id, after), name).is_none()
             }
             Record::WithdrawnKey(place) => self.withdrawn_keys.insert(place),
+            Record::WorkerRestriction(own) => {
+                self.restrictions.insert(own.worker.clone(), *own).is_none()
+            }
+            Record::TenantSettings(own) => self.tenant_settings.insert(own.tenant, own).is_none(),
         };
         if is_new { Ok(()) } else { Err(RestoreError::Duplicate(key)) }
     }

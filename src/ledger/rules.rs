@@ -106,6 +106,8 @@ impl RulesVersion {
         9 has_no_old_coordinators,
         /// A task is stored in one record, and submitted by one command.
         9 has_one_task_record,
+        /// Workers can be restricted, and a tenant can have its own workers and retention.
+        9 keeps_tenants_apart,
     }
 }
 

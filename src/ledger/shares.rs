@@ -6,6 +6,9 @@
 //! which follows the tenants that are served. A tenant below the floor is raised to it with its
 //! next lease. So idle time earns little credit, and a tenant is never far ahead of the others.
 //!
+//! Time on restricted workers has an account and a floor of its own. So it neither costs a tenant
+//! its share of the shared workers, nor levels the differences between the others.
+//!
 //! The account is not replicated state. No command reads it, and it is not stored. Every replica
 //! keeps it while it applies the log, so a new leader has it. After a restart it begins with the
 //! current leases.
@@ -21,10 +24,17 @@ const CREDIT_MS: u64 = 2_000;
 /// The time of a proof whose circuit has not been proved yet.
 pub(super) const UNKNOWN_MS: u64 = 1_000;
 
+/// The workers of one account.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Side {
+    Shared,
+    Restricted,
+}
+
 #[derive(Clone, Debug, Default)]
 pub(super) struct Shares {
-    accounts: BTreeMap<TenantId, Account>,
-    floor_ms: u64,
+    accounts: BTreeMap<(TenantId, Side), Account>,
+    floors_ms: BTreeMap<Side, u64>,
     charges: BTreeMap<TaskId, Charge>,
     /// The tasks of quiet tenants that workers hold and have not started.
     quiet: BTreeSet<TaskId>,
@@ -62,7 +72,8 @@ struct Account {
     proving: u64,
     proving_ms: u64,
     starts_ms: u64,
-    /// The sequence number of the ledger's latest task when the tenant's latest lease ended.
+    /// The sequence number of the ledger's latest task when the tenant's latest lease ended. Only
+    /// the shared side has it.
     quiet_after: u64,
 }
 
@@ -78,6 +89,7 @@ impl Account {
 pub(super) struct Charge {
     pub(super) attempt: Attempt,
     worker: WorkerId,
+    side: Side,
     /// Workers start their leases in this order.
     pub(super) order: u64,
     pub(super) granted_ms: u64,
@@ -109,13 +121,21 @@ impl Shares {
         Self { clock: (0, now), began_after: sequence, ..Self::default() }
     }
 
-    pub(super) fn used_ms(&self, tenant: TenantId, clock_ms: u64) -> u64 {
-        self.accounts.get(&tenant).map_or(0, |account| account.used_ms(clock_ms))
+    pub(super) fn used_ms(&self, tenant: TenantId, side: Side, clock_ms: u64) -> u64 {
+        self.accounts.get(&(tenant, side)).map_or(0, |account| account.used_ms(clock_ms))
     }
 
     /// What a tenant that has used this much will have used with a lease of this circuit.
-    pub(super) fn used_with(&self, used_ms: u64, circuit: &CircuitId) -> u64 {
-        used_ms.max(self.floor_ms) + self.expected_ms(circuit)
+    pub(super) fn used_with(&self, used_ms: u64, side: Side, circuit: &CircuitId) -> u64 {
+        used_ms.max(self.floor_ms(side)) + self.expected_ms(circuit)
+    }
+
+    fn floor_ms(&self, side: Side) -> u64 {
+        self.floors_ms.get(&side).copied().unwrap_or(0)
+    }
+
+    fn raise_floor(&mut self, side: Side, to_ms: u64) {
+        self.floors_ms.insert(side, self.floor_ms(side).max(to_ms));
     }
 
     pub(super) fn usual_ms(&self, circuit: &CircuitId) -> Option<u64> {
@@ -129,7 +149,8 @@ impl Shares {
     /// A tenant without leases is *quiet* for its tasks with a greater sequence number. They were
     /// submitted after its latest lease had ended, so they are no part of a backlog.
     pub(super) fn quiet_after(&self, tenant: TenantId) -> u64 {
-        self.accounts.get(&tenant).map_or(0, |account| account.quiet_after).max(self.began_after)
+        let account = self.accounts.get(&(tenant, Side::Shared));
+        account.map_or(0, |account| account.quiet_after).max(self.began_after)
     }
 
     pub(super) fn charge(&self, task: TaskId) -> Option<&Charge> {
@@ -149,26 +170,28 @@ impl Shares {
     }
 
     /// Counts a new lease. `is_only` says that the tenant has no other.
-    pub(super) fn grant(&mut self, task: &Task, lease: &Lease, is_only: bool) {
-        let used_ms = self.used_ms(task.tenant, self.clock.0);
+    pub(super) fn grant(&mut self, task: &Task, lease: &Lease, side: Side, is_only: bool) {
+        let used_ms = self.used_ms(task.tenant, side, self.clock.0);
+        let floor_ms = self.floor_ms(side);
         let is_quiet = is_only && task.sequence > self.quiet_after(task.tenant);
         if is_quiet {
             self.quiet.insert(task.id);
         }
-        self.hold(task, lease, is_quiet && used_ms <= self.floor_ms);
-        self.accounts.entry(task.tenant).or_default().ended_ms +=
-            self.floor_ms.saturating_sub(used_ms);
-        self.floor_ms = self.floor_ms.max(used_ms.saturating_sub(CREDIT_MS));
+        self.hold(task, lease, side, is_quiet && used_ms <= floor_ms);
+        self.accounts.entry((task.tenant, side)).or_default().ended_ms +=
+            floor_ms.saturating_sub(used_ms);
+        self.raise_floor(side, used_ms.saturating_sub(CREDIT_MS));
     }
 
     /// Counts a lease, and leaves the floor out.
-    pub(super) fn hold(&mut self, task: &Task, lease: &Lease, is_owed: bool) {
+    pub(super) fn hold(&mut self, task: &Task, lease: &Lease, side: Side, is_owed: bool) {
         let (clock_ms, expected_ms) = (self.clock.0, self.expected_ms(&task.circuit));
-        let account = self.accounts.entry(task.tenant).or_default();
+        let account = self.accounts.entry((task.tenant, side)).or_default();
         self.grants += 1;
         let charge = Charge {
             attempt: lease.attempt,
             worker: lease.worker.clone(),
+            side,
             order: self.grants,
             granted_ms: clock_ms,
             started_ms: None,
@@ -190,7 +213,7 @@ impl Shares {
         charge.started_ms = Some(clock_ms);
         self.quiet.remove(&task.id);
         let worker = self.workers.entry(charge.worker.clone()).or_default();
-        let account = self.accounts.entry(task.tenant).or_default();
+        let account = self.accounts.entry((task.tenant, charge.side)).or_default();
         account.ended_ms += worker.take_idle_ms(charge, clock_ms);
         worker.proving += 1;
         account.held_ms -= charge.expected_ms;
@@ -211,8 +234,8 @@ impl Shares {
             _ => None,
         };
         let worker = self.workers.entry(charge.worker.clone()).or_default();
-        let account = self.accounts.entry(task.tenant).or_default();
-        account.quiet_after = sequence;
+        self.accounts.entry((task.tenant, Side::Shared)).or_default().quiet_after = sequence;
+        let account = self.accounts.entry((task.tenant, charge.side)).or_default();
         if let Some(started_ms) = charge.started_ms {
             // Proofs that take no measurable time must not be free.
             let took_ms = (clock_ms - started_ms).max(1);
@@ -241,8 +264,8 @@ impl Shares {
     }
 
     /// Raises the floor to the tenant. Time for which no other task has waited is no debt.
-    pub(super) fn forgive(&mut self, tenant: TenantId) {
-        self.floor_ms = self.floor_ms.max(self.used_ms(tenant, self.clock.0));
+    pub(super) fn forgive(&mut self, tenant: TenantId, side: Side) {
+        self.raise_floor(side, self.used_ms(tenant, side, self.clock.0));
     }
 
     pub(super) fn forget_task(&mut self, task: TaskId) {
@@ -253,7 +276,7 @@ impl Shares {
     /// Keeps only the wanted tenants, if there are more than `count_max`.
     pub(super) fn trim_tenants(&mut self, count_max: usize, is_wanted: impl Fn(&TenantId) -> bool) {
         if self.accounts.len() > count_max {
-            self.accounts.retain(|tenant, _| is_wanted(tenant));
+            self.accounts.retain(|(tenant, _), _| is_wanted(tenant));
         }
     }
 

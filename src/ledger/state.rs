@@ -13,6 +13,7 @@ use super::record::{
     ApiKey, Circuit, CircuitField, CircuitVersion, DeletedTenant, Meta, Outbox, Revision, SignOuts,
     Tenant, TimeGap, UnmeasuredAttempt, UserCircuit, Worker,
 };
+use super::record::{SettingsRecord, WorkerRestriction};
 use super::rules::RulesVersion;
 use super::shares::Shares;
 use super::task::Task;
@@ -55,6 +56,8 @@ pub struct Ledger {
     pub(super) circuits_of_keys: BTreeMap<KeyId, CircuitId>,
     pub(super) audit: AuditRecord,
     pub(super) known_members: BTreeMap<u64, KnownMember>,
+    pub(super) restrictions: BTreeMap<WorkerId, WorkerRestriction>,
+    pub(super) tenant_settings: BTreeMap<TenantId, SettingsRecord>,
     pub(super) blobs: BlobTable,
     pub(super) usage_table: UsageTable,
     pub(super) unmeasured: BTreeMap<TaskId, UnmeasuredAttempt>,
@@ -71,6 +74,9 @@ impl Ledger {
     /// Builds the indices from the records.
     pub(super) fn indices_of_records(&self) -> Indices {
         let mut index = Indices::default();
+        for record in self.tenant_settings.values() {
+            index.set_retention(record.tenant, record.settings.retention);
+        }
         self.tasks.values().for_each(|task| index.insert(task, self.meta.now));
         self.deliveries.values().for_each(|delivery| index.deliveries.insert(delivery));
         index

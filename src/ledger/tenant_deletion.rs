@@ -8,7 +8,7 @@ use super::blob_records::{BlobKey, Purpose, StagedKey};
 use super::command::Command;
 use super::ids::{CircuitId, TaskId, TenantId, UnixMillis};
 use super::outcome::{Decision, Effects, Event, Rejection, Reply};
-use super::record::{DeletedTenant, Policy, RecordKey};
+use super::record::{DeletedTenant, Policy, RecordKey, Retention};
 use super::state::Ledger;
 use super::task::Task;
 use super::webhooks::WebhookCommand;
@@ -76,6 +76,10 @@ impl Ledger {
         if let Some((_, oldest)) = cleared.map(|it| (it.deleted_at, it.id)).min() {
             self.deleted_tenants.remove(&oldest);
             effects.touched.insert(RecordKey::DeletedTenant(oldest));
+            if self.tenant_settings.remove(&oldest).is_some() {
+                self.index.set_retention(oldest, Retention::default());
+                effects.touched.insert(RecordKey::TenantSettings(oldest));
+            }
         }
     }
 

@@ -26,6 +26,7 @@ impl Ledger {
         // No number is used again, because the archive refers to it.
         let latest = self.tenants.keys().next_back().max(self.deleted_tenants.keys().next_back());
         let id = TenantId(latest.unwrap_or(&TenantId::DEFAULT).0 + 1);
+        self.bind_workers(id, name, effects);
         let (name, quota, created_at) = (name.clone(), quota.clone(), self.meta.now);
         self.tenants.insert(id, Tenant { id, name, quota, created_at });
         self.update_turn(id);
@@ -135,7 +136,8 @@ impl Ledger {
     #[must_use]
     pub fn tenant(&self, id: TenantId) -> Option<Tenant> {
         self.tenants.get(&id).cloned().or_else(|| {
-            let name = TenantName::new("default").ok().filter(|_| id == TenantId::DEFAULT)?;
+            let name =
+                TenantName::new(TenantId::DEFAULT_NAME).ok().filter(|_| id == TenantId::DEFAULT)?;
             Some(Tenant { id, name, quota: Quota::default(), created_at: UnixMillis(0) })
         })
     }

@@ -78,8 +78,9 @@ impl Ledger {
         let (now, policy, index) = (self.meta.now, &self.meta.policy, &self.index);
         let is_surplus = index.finished.len() as u64 > policy.retention_count;
         let oldest = index.finished.first().copied();
-        let by_age =
-            oldest.map(|oldest| (self.reaches_age_at(oldest.0, policy.retention_age_ms), oldest));
+        let by_age = index.ageing.firsts().map(|(retention, task)| {
+            (self.reaches_age_at(task.0, self.retention_age_ms(retention)), task)
+        });
         let by_count = if !is_surplus {
             None
         } else if !self.rules.keeps_recent_results() {
@@ -90,14 +91,11 @@ impl Ledger {
             // A ledger that has been busy for a while is full of results. Cancelled and overdue
             // tasks therefore have their own share. Without it they would be deleted the moment
             // they end, before the client could read their status.
-            let oldest = self.surplus_of_results();
-            oldest.map(|oldest| (self.reaches_age_at(oldest.0, policy.retention_min_ms), oldest))
+            self.surplus_of_results().map(|task| (self.may_make_room_at(task), task))
         };
         let by_bytes = [self.surplus_of_signals(), self.surplus_of_labels()].into_iter().flatten();
-        let by_bytes =
-            by_bytes.map(|task| (self.reaches_age_at(task.0, policy.retention_min_ms), task));
+        let by_bytes = by_bytes.map(|task| (self.may_make_room_at(task), task));
         let due = by_age
-            .into_iter()
             .chain(by_count)
             .chain(by_bytes)
             .filter(|(_, finished)| self.may_forget_task(*finished));
@@ -109,7 +107,7 @@ impl Ledger {
         let Indices { results, unread, .. } = &self.index;
         let limit = self.meta.policy.retention_count;
         if results.count > limit {
-            return self.next_of(results);
+            return self.next_result();
         }
         if results.count + unread.count <= limit {
             return None;
@@ -120,7 +118,26 @@ impl Ledger {
             .by_tenant
             .iter()
             .filter(|(tenant, tasks)| tasks.len() as u64 + unread.count_of(**tenant) > share);
-        above_share.filter_map(|(_, tasks)| tasks.first()).min().copied()
+        let oldest = above_share.filter_map(|(_, tasks)| tasks.first().copied());
+        oldest.min_by_key(|task| (self.may_make_room_at(*task), *task))
+    }
+
+    /// When a result has stayed for its tenant's minimum.
+    fn may_make_room_at(&self, (at, id): (UnixMillis, TaskId)) -> UnixMillis {
+        let min_ms = self.task(id).map_or(0, |task| self.retention_min_ms(task.tenant));
+        self.reaches_age_at(at, min_ms)
+    }
+
+    /// The result that makes room next. If the largest tenant's must still stay, another tenant
+    /// that has used up its share goes first. Otherwise the other's minimum would refuse it.
+    fn next_result(&self) -> Option<(UnixMillis, TaskId)> {
+        let results = &self.index.results;
+        let largest = self.next_of(results)?;
+        if !self.index.ageing.has_exceptions() || self.may_make_room_at(largest) <= self.meta.now {
+            return Some(largest);
+        }
+        let others = results.oldest_of_each(self.share_of(self.meta.policy.retention_count));
+        others.chain([largest]).min_by_key(|task| self.may_make_room_at(*task).max(self.meta.now))
     }
 
     /// The task that must make room. It belongs to the tenant with the most tasks, so that no
@@ -175,10 +192,9 @@ impl Ledger {
     #[must_use]
     pub fn is_full_of_recent_results(&self) -> bool {
         let (policy, results) = (&self.meta.policy, &self.index.results);
-        let is_recent = |at| self.reaches_age_at(at, policy.retention_min_ms) > self.meta.now;
         self.rules.keeps_recent_results()
             && results.count >= policy.retention_count
-            && self.next_of(results).is_some_and(|(at, _)| is_recent(at))
+            && self.next_result().is_some_and(|task| self.may_make_room_at(task) > self.meta.now)
     }
 
     fn forget_lost_workers(&mut self, effects: &mut Effects) {
@@ -205,6 +221,7 @@ impl Ledger {
     pub(super) fn forget_worker(&mut self, id: WorkerId, effects: &mut Effects) {
         self.note_forgotten(&OutboxItem::Worker(id.clone()), 0, effects);
         self.workers.remove(&id);
+        self.forget_restriction(&id, effects);
         effects.touched.insert(RecordKey::Worker(id));
     }
 
@@ -249,6 +266,7 @@ impl Ledger {
         self.redate_revisions(to, effects);
         self.redate_deletions(to, effects);
         self.redate_usage(effects);
+        self.redate_settings(to, effects);
         self.index = self.indices_of_records();
         self.rebuild_turns();
         self.restart_backfill(effects);

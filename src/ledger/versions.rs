@@ -7,12 +7,14 @@
 
 use super::command::PutCircuit;
 use super::ids::CircuitId;
+use super::ids::TenantId;
 use super::outcome::{Decision, Effects, Event, LimitedResource, Rejection, Reply};
 use super::programs::WitnessProgram;
 use super::record::{
     Circuit, CircuitVersion, FormerVersion, OutboxItem, Policy, RecordKey, Revision, UserCircuit,
     Worker,
 };
+use super::restricted::Access;
 use super::state::Ledger;
 use super::submit::public_signals_max;
 use super::task::{Task, TaskState};
@@ -366,37 +368,51 @@ impl Ledger {
         versions.filter(|version| version.former.as_ref().is_none_or(|it| it.has_open_tasks))
     }
 
-    /// What a worker needs for the tasks of a circuit. They share one queue, so it must be able to
-    /// prove every version in use.
+    /// What a worker needs for the owner's tasks of a circuit.
     #[must_use]
-    pub fn needs_of(&self, id: &CircuitId) -> Needs {
+    pub fn needs_of(&self, id: &CircuitId) -> Needs<'_> {
+        self.needs_for(id.tenant(), id)
+    }
+
+    /// What a worker needs for a tenant's tasks of a circuit. They share one queue, so it must be
+    /// able to prove every version in use.
+    pub(super) fn needs_for(&self, tenant: TenantId, id: &CircuitId) -> Needs<'_> {
         let memory_bytes = self.user_circuits.get(id).map_or(0, |circuit| circuit.memory_bytes);
         let former = self.versions_in_use(id).filter_map(|version| version.former.as_ref());
         let memory_bytes =
             former.map(|former| former.circuit.memory_bytes).fold(memory_bytes, u64::max);
-        Needs { memory_bytes, program: None }
+        Needs { memory_bytes, program: None, access: self.access(tenant) }
     }
 
     /// What a worker needs for this task.
     #[must_use]
-    pub fn needs_of_task(&self, task: &Task) -> Needs {
-        Needs { program: self.witness_program(task), ..self.needs_of(&task.circuit) }
+    pub fn needs_of_task(&self, task: &Task) -> Needs<'_> {
+        Needs { program: self.witness_program(task), ..self.needs_for(task.tenant, &task.circuit) }
     }
 }
 
-/// What a worker needs to prove the tasks of a circuit.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Needs {
+/// What a worker needs to prove a tenant's tasks of a circuit.
+#[derive(Clone, Copy, Debug)]
+pub struct Needs<'a> {
     /// For the key and one proof.
     pub memory_bytes: u64,
     pub program: Option<WitnessProgram>,
+    pub(super) access: Access<'a>,
 }
 
-impl Needs {
-    /// Whether the worker's program can prove the circuit. Its memory is not compared.
+impl Needs<'_> {
+    /// Whether the worker can prove the tasks, and may. Its memory is not compared.
     #[must_use]
     pub fn suit(self, worker: &Worker, circuit: &CircuitId) -> bool {
-        worker.can_prove(circuit) && self.program.is_none_or(|program| program.is_on(worker))
+        worker.can_prove(circuit)
+            && self.program.is_none_or(|program| program.is_on(worker))
+            && self.access.admits(&worker.id, circuit)
+    }
+
+    /// Whether a worker without a restriction may get the tasks.
+    #[must_use]
+    pub const fn allow_shared_workers(self) -> bool {
+        !self.access.is_dedicated
     }
 }
 

@@ -2,10 +2,10 @@
 //! estimates. The caller says how much CPU time a task of each circuit takes.
 
 use super::blob_records::PreparationState;
-use super::ids::{Attempt, CircuitId, TaskId, UnixMillis, WorkerId};
+use super::ids::{Attempt, CircuitId, TaskId, TenantId, UnixMillis, WorkerId};
 use super::record::{Worker, WorkerState};
 use super::state::Ledger;
-use super::task::TaskState;
+use super::task::{Task, TaskState};
 use std::collections::BTreeMap;
 
 /// How many finished tasks are examined. Reading more would block the ledger for too long.
@@ -19,50 +19,84 @@ pub struct Work {
     pub finished_ms: u64,
 }
 
+/// The work for each kind of worker.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct WorkByPool {
+    /// What shared workers may take or have taken, by the bytes of memory that they need for it.
+    pub shared: BTreeMap<u64, Work>,
+    /// That of each tenant with dedicated workers, even if it has none.
+    pub dedicated: BTreeMap<TenantId, Work>,
+}
+
+/// How many of a tenant's tasks of a circuit wait, run, and have finished.
+type Counts<'a> = BTreeMap<(&'a CircuitId, TenantId), [u64; 3]>;
+
 impl Ledger {
-    /// The open work, and the work that has ended after `since`, by the bytes of memory that a
-    /// worker needs for it. The preparation of a key counts as one proof: it needs a worker, but
-    /// only one thread.
-    pub fn work(
-        &self,
-        since: UnixMillis,
-        cpu_ms: &dyn Fn(&CircuitId) -> u64,
-    ) -> BTreeMap<u64, Work> {
-        let mut all = BTreeMap::<_, Work>::new();
-        let mut add = |circuit, memory: Option<u64>, counts: [u64; 3]| {
+    /// The open work, and the work that has ended after `since`. The preparation of a key counts as
+    /// one proof: it needs a worker, but only one thread.
+    pub fn work(&self, since: UnixMillis, cpu_ms: &dyn Fn(&CircuitId) -> u64) -> WorkByPool {
+        let dedicated = self.dedicated_tenants().filter(|tenant| !self.is_deleted(*tenant));
+        let dedicated = dedicated.map(|tenant| (tenant, Work::default())).collect();
+        let mut all = WorkByPool { shared: BTreeMap::new(), dedicated };
+        let mut add = |circuit, tenant, memory: Option<u64>, counts: [u64; 3]| {
             let each = cpu_ms(circuit);
             let memory = memory.unwrap_or_else(|| self.needs_of(circuit).memory_bytes);
-            let Work { waiting_ms, running_ms, finished_ms } = all.entry(memory).or_default();
+            let Work { waiting_ms, running_ms, finished_ms } = match self.is_dedicated(tenant) {
+                true => all.dedicated.entry(tenant).or_default(),
+                false => all.shared.entry(memory).or_default(),
+            };
             for (sum, count) in [waiting_ms, running_ms, finished_ms].into_iter().zip(counts) {
                 *sum = sum.saturating_add(each.saturating_mul(count));
             }
         };
-        // Every scrape does this while the ledger is locked, so each circuit is estimated once.
-        let ready = self.index.ready.keys().map(|id| (id, [self.index.ready_count(id), 0, 0]));
-        let mut counts: BTreeMap<_, [u64; 3]> = ready.collect();
-        for task in self.index.delayed.iter().filter_map(|(_, id)| self.task(*id)) {
-            counts.entry(&task.circuit).or_default()[0] += 1;
+        for ((circuit, tenant), counts) in self.count_tasks(since) {
+            add(circuit, tenant, None, counts);
         }
-        for task in self.leases().filter_map(|(id, _)| self.task(id)) {
-            counts.entry(&task.circuit).or_default()[1] += 1;
-        }
-        let recent = self.index.finished.iter().rev().take_while(|(at, _)| *at > since);
-        for task in recent.take(EXAMINED_MAX).filter_map(|(_, id)| self.task(*id)) {
-            // A task that has missed its deadline needed a worker, too.
-            if !task.attempts.is_empty() || matches!(task.state, TaskState::Failed { .. }) {
-                counts.entry(&task.circuit).or_default()[2] += 1;
-            }
-        }
-        counts.into_iter().for_each(|(id, counts)| add(id, None, counts));
         for preparation in self.preparations() {
             let (circuit, memory) = (&preparation.job.circuit, Some(preparation.memory_bytes));
-            match preparation.state {
-                PreparationState::Waiting => add(circuit, memory, [1, 0, 0]),
-                PreparationState::Running { .. } => add(circuit, memory, [0, 1, 0]),
-                PreparationState::Ready(_) | PreparationState::Failed => {}
+            let tenant = circuit.tenant();
+            match &preparation.state {
+                PreparationState::Waiting => add(circuit, tenant, memory, [1, 0, 0]),
+                PreparationState::Running { worker, .. } if self.counts_on(worker, tenant) => {
+                    add(circuit, tenant, memory, [0, 1, 0]);
+                }
+                _ => {}
             }
         }
         all
+    }
+
+    /// Every scrape does this while the ledger is locked, so each queue is estimated once.
+    fn count_tasks(&self, since: UnixMillis) -> Counts<'_> {
+        let mut counts = Counts::new();
+        for (circuit, sets) in &self.index.ready {
+            for ((tenant, _), tasks) in sets {
+                counts.entry((circuit, *tenant)).or_default()[0] += tasks.len() as u64;
+            }
+        }
+        for task in self.index.delayed.iter().filter_map(|(_, id)| self.task(*id)) {
+            counts.entry((&task.circuit, task.tenant)).or_default()[0] += 1;
+        }
+        let is_counted = |task: &&Task| {
+            task.attempts.last().is_none_or(|latest| self.counts_on(&latest.worker, task.tenant))
+        };
+        for task in self.leases().filter_map(|(id, _)| self.task(id)).filter(is_counted) {
+            counts.entry((&task.circuit, task.tenant)).or_default()[1] += 1;
+        }
+        let recent = self.index.finished.iter().rev().take_while(|(at, _)| *at > since);
+        let recent = recent.take(EXAMINED_MAX).filter_map(|(_, id)| self.task(*id));
+        for task in recent.filter(is_counted) {
+            // A task that has missed its deadline needed a worker, too.
+            if !task.attempts.is_empty() || matches!(task.state, TaskState::Failed { .. }) {
+                counts.entry((&task.circuit, task.tenant)).or_default()[2] += 1;
+            }
+        }
+        counts
+    }
+
+    /// What restricted workers do must keep no shared worker running.
+    fn counts_on(&self, worker: &WorkerId, tenant: TenantId) -> bool {
+        self.is_dedicated(tenant) || self.restriction_of(worker).is_none()
     }
 
     /// The leases that a worker with so many threads will probably not finish within `left_ms`.
@@ -85,10 +119,11 @@ impl Ledger {
         too_long.collect()
     }
 
-    /// Whether no worker is active, although none was lost after this time.
-    pub fn is_fleet_off(&self, since: UnixMillis) -> bool {
+    /// Whether no worker that may get the task is active, although none was lost after this time.
+    pub fn is_fleet_off(&self, task: &Task, since: UnixMillis) -> bool {
+        let access = self.access(task.tenant);
         let is_off = |it: &Worker| it.state != WorkerState::Active && it.lost_at <= Some(since);
-        self.workers.values().all(is_off)
+        self.workers.values().filter(|worker| access.admits(&worker.id, &task.circuit)).all(is_off)
     }
 
     /// About the size of a circuit's proving key. 0 if nothing tells it.

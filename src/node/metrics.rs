@@ -72,6 +72,7 @@ struct Queues {
     /// Only for queues that are not empty.
     head_ages_seconds: Vec<(CircuitId, f64)>,
     delayed: u64,
+    dedicated: u64,
     webhook_messages: u64,
     limit_tasks: u64,
     limit_bytes: u64,
@@ -84,6 +85,7 @@ impl Queues {
             waiting: Vec::new(),
             head_ages_seconds: Vec::new(),
             delayed: ledger.delayed_tasks(),
+            dedicated: ledger.dedicated_tenants().map(|id| ledger.usage(id).open_tasks).sum(),
             webhook_messages: ledger.pending_deliveries(),
             limit_tasks: ledger.policy().open_tasks_max,
             limit_bytes: ledger.policy().open_input_bytes_max,
@@ -92,16 +94,24 @@ impl Queues {
         // Thousands of circuits need the same of a worker, so each need is counted once.
         let mut counted = BTreeMap::new();
         let mut able = |circuit: &CircuitId, needs: Needs| {
-            if memory_max.is_some_and(|most| most < needs.memory_bytes) {
-                return 0;
+            let own = ledger.restricted_workers().filter(|(worker, record)| {
+                record.memory_bytes >= needs.memory_bytes && needs.suit(worker, circuit)
+            });
+            let own = own.count() as u64;
+            if !needs.allow_shared_workers()
+                || memory_max.is_some_and(|most| most < needs.memory_bytes)
+            {
+                return own;
             }
-            let active = ledger.workers().filter(|worker| worker.state == WorkerState::Active);
-            let count = || active.filter(|worker| needs.suit(worker, circuit)).count() as u64;
+            let shared = ledger.workers().filter(|worker| {
+                worker.state == WorkerState::Active && ledger.restriction_of(&worker.id).is_none()
+            });
+            let count = || shared.filter(|worker| needs.suit(worker, circuit)).count() as u64;
             if needs.program.is_some() {
-                return count();
+                return own + count();
             }
             let need = circuit.conventions().capability.to_owned();
-            *counted.entry(need).or_insert_with(count)
+            own + *counted.entry(need).or_insert_with(count)
         };
         for (circuit, waiting, first) in ledger.queues() {
             queues.waiting.push((circuit.clone(), waiting));
@@ -123,6 +133,7 @@ impl Queues {
         page.by_label(&table::QUEUE_TASKS, by_public_name(self.waiting, u64::saturating_add));
         page.by_label(&table::QUEUE_HEAD_AGE, by_public_name(self.head_ages_seconds, f64::max));
         page.value(&table::QUEUE_DELAYED, self.delayed);
+        page.value(&table::DEDICATED_TASKS, self.dedicated);
         page.value(&table::WEBHOOK_PENDING, self.webhook_messages);
         page.value(&table::QUEUE_LIMIT, self.limit_tasks);
         page.value(&table::OPEN_INPUT_LIMIT, self.limit_bytes);

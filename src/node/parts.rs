@@ -29,8 +29,8 @@ use zkpnet_config::{
 use zkpnet_http::{Access, AdminGate, HttpOptions, IdentityProvider, TokenRules};
 use zkpnet_ledger::stored::CAPABILITIES_FOR_OLD_RULES;
 use zkpnet_ledger::{
-    ArchivePolicy, CheckInputs, CircuitId, KeyRole, Policy, RulesVersion, WORKER_CAPACITY_MAX,
-    WorkerId,
+    ArchivePolicy, CheckInputs, CircuitId, KeyRole, Policy, Restriction, RulesVersion,
+    WORKER_CAPACITY_MAX, WorkerId,
 };
 use zkpnet_proof::circom::GENERATOR_LIMITS;
 use zkpnet_proof::{KeyOrigin, catalog};
@@ -307,7 +307,14 @@ pub(super) fn profile(config: &Config) -> Result<WorkerProfile, NodeError> {
     let circuits = circuits.filter_map(|name| CircuitId::new(name).ok());
     let circuits = circuits.chain(super::programs::capabilities(config)).collect();
     let capacity = config.worker.capacity.unwrap_or(usual);
-    Ok(WorkerProfile { worker, capacity, memory_bytes: circuit_memory(config), circuits })
+    let restriction = Restriction::parse(
+        config.worker.tenants.iter().map(|tenant| tenant.as_str()),
+        config.worker.circuits.iter().map(|circuit| circuit.as_str()),
+    );
+    let restriction = restriction
+        .map_err(|error| NodeError::Config(format!("worker.tenants or worker.circuits {error}")))?;
+    let memory_bytes = circuit_memory(config);
+    Ok(WorkerProfile { worker, capacity, memory_bytes, circuits, restriction })
 }
 
 /// The circuits of the catalog that `prover.preload` names. A coordinator makes their keys.
@@ -323,7 +330,12 @@ pub(super) async fn start_preloading(
     prover: Arc<Groth16Prover>,
     find: impl Fn(&str) -> Option<CurrentCircuit> + Send + Sync + 'static,
 ) -> Result<(), NodeError> {
-    let names: Vec<String> = config.prover.preload.iter().map(CircuitName::to_string).collect();
+    let profile = profile(config)?;
+    let names = config.prover.preload.iter().map(CircuitName::to_string);
+    let (names, foreign): (Vec<_>, Vec<_>) = names.partition(|name| profile.may_preload(name));
+    for circuit in foreign {
+        tracing::info!(circuit, "is not preloaded: the worker's restriction does not allow it");
+    }
     if !names.is_empty() {
         Preloader::launch(supervisor, prover, super::pool("preload", 1, 1)?, names, find).await;
     }

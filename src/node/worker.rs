@@ -122,6 +122,9 @@ impl WorkerNode {
         let options = parts::http_options(config)?;
         let token = parts::token(config)?;
         let coordinator = coordinator(config, token.clone(), tls.clone())?;
+        if profile.restriction.is_some() {
+            coordinator.ask_as_restricted(profile.worker.clone());
+        }
         let (supervisor, given_up) = Supervisor::launch();
 
         let (prover, prover_pool) = start_prover(config, &supervisor, store, &coordinator).await?;
@@ -237,9 +240,11 @@ async fn start_prover(
     let coordinator = coordinator.clone();
     let find = move |name: &str| coordinator.find_circuit(name);
     let prover = Arc::new(prover.with_programs(super::programs::installed(config, find.clone())?));
-    let threads = pool("prover", parts::slots(config), parts::profile(config)?.capacity as usize)?;
+    let profile = parts::profile(config)?;
+    let threads = pool("prover", parts::slots(config), profile.capacity as usize)?;
     // These need no coordinator, so the worker has them when it registers.
-    for spec in config.prover.preload.iter().filter_map(|name| catalog::find(name.as_str())) {
+    let specs = config.prover.preload.iter().filter_map(|name| catalog::find(name.as_str()));
+    for spec in specs.filter(|spec| profile.may_preload(spec.name)) {
         let prover = Arc::clone(&prover);
         if let Ok(Err(error)) = threads.run(move || prover.preload(spec)).await {
             tracing::warn!(circuit = spec.name, %error, "the key is not loaded at start");

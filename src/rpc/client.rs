@@ -12,7 +12,7 @@ use super::channel::channel;
 use super::own_cluster::{OwnCluster, Survey};
 use super::transfer;
 use super::wire::{self, proto};
-use super::{CLUSTER_KEY, LEADER_KEY, MESSAGE_BYTES_MAX, OPEN_KEY};
+use super::{CLUSTER_KEY, LEADER_KEY, MESSAGE_BYTES_MAX, OPEN_KEY, RESTRICTED_KEY};
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use proto::worker_client::WorkerClient;
@@ -35,7 +35,7 @@ use zkpnet_actors::worker::prover_pool::{CurrentCircuit, FetchError, Held, KeySo
 use zkpnet_actors::worker::session::{CallError, Coordinator};
 use zkpnet_base::client::Addresses;
 use zkpnet_base::tls::{ClusterToken, TlsMaterial};
-use zkpnet_ledger::{BlobId, BlobKind, Digest, Incarnation, TenantId};
+use zkpnet_ledger::{BlobId, BlobKind, Digest, Incarnation, TenantId, WorkerId};
 use zkpnet_store::bucket::{DownloadError, Downloader};
 use zkpnet_store::{FileError, Store};
 
@@ -95,6 +95,8 @@ struct Shared {
     held: OnceLock<watch::Receiver<Held>>,
     /// See [`RemoteCoordinator::download_with`].
     downloader: OnceLock<Downloader>,
+    /// See [`RemoteCoordinator::ask_as_restricted`].
+    restricted: OnceLock<WorkerId>,
     runtime: tokio::runtime::Handle,
 }
 
@@ -122,6 +124,7 @@ impl RemoteCoordinator {
             is_open: AtomicBool::new(false),
             held: OnceLock::new(),
             downloader: OnceLock::new(),
+            restricted: OnceLock::new(),
             runtime: tokio::runtime::Handle::current(),
         })))
     }
@@ -154,6 +157,11 @@ impl RemoteCoordinator {
         self.0.downloader.get_or_init(|| downloader);
     }
 
+    /// Tells coordinators whose restriction decides which files they send.
+    pub fn ask_as_restricted(&self, worker: WorkerId) {
+        self.0.restricted.get_or_init(|| worker);
+    }
+
     /// Asks the current coordinator for a circuit by its name. Blocks.
     pub fn find_circuit(&self, name: &str) -> Option<CurrentCircuit> {
         let mut client = client(&self.0.current.lock().channel);
@@ -166,7 +174,13 @@ impl RemoteCoordinator {
         let (shared, asked) = (&self.0, self.0.cluster_id());
         let message = wire::register_message(request, shared.held_digests());
         let call = async |mut client: WorkerClient<Channel>| {
-            let response = client.work(shared.request(message)).await?;
+            let response = client.work(shared.request(message)).await.map_err(|status| {
+                if status.code() != Code::InvalidArgument || request.restriction.is_none() {
+                    return status;
+                }
+                let hint = "upgrade the coordinators before you restrict a worker";
+                Status::invalid_argument(format!("{hint}; one has said: {}", status.message()))
+            })?;
             shared.is_open.store(response.metadata().contains_key(OPEN_KEY), Ordering::Relaxed);
             let mut orders = response.into_inner();
             let first = orders.message().await?.and_then(|order| order.order);
@@ -320,6 +334,9 @@ impl Shared {
         }
         if let Some(id) = self.cluster_id().and_then(|id| id.parse().ok()) {
             request.metadata_mut().insert(CLUSTER_KEY, id);
+        }
+        if let Some(name) = self.restricted.get().and_then(|name| name.as_str().parse().ok()) {
+            request.metadata_mut().insert(RESTRICTED_KEY, name);
         }
         request
     }

@@ -30,6 +30,8 @@ const LEADER_KEY: &str = "zkpnet-leader";
 const CLUSTER_KEY: &str = "zkpnet-cluster";
 /// The metadata key by which a coordinator tells a new worker that it requires no API keys.
 const OPEN_KEY: &str = "zkpnet-open";
+/// The metadata key under which a restricted worker names itself.
+const RESTRICTED_KEY: &str = "zkpnet-restricted";
 /// The largest message in either direction. A piece of a key takes a quarter of it, and everything
 /// else is far smaller.
 const MESSAGE_BYTES_MAX: usize = 4 << 20;

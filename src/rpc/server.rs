@@ -9,7 +9,9 @@ mod listener;
 
 use super::transfer::{BlobServer, KeyPieces};
 use super::wire::{self, proto};
-use super::{CLUSTER_KEY, LEADER_KEY, MESSAGE_BYTES_MAX, OPEN_KEY, PING_EVERY, PING_LIMIT};
+use super::{
+    CLUSTER_KEY, LEADER_KEY, MESSAGE_BYTES_MAX, OPEN_KEY, PING_EVERY, PING_LIMIT, RESTRICTED_KEY,
+};
 use futures_util::stream::{BoxStream, StreamExt as _};
 use listener::{Accepted, Authenticator, accept};
 use proto::worker_server::{Worker, WorkerServer};
@@ -24,7 +26,8 @@ use tonic::metadata::MetadataValue;
 use tonic::{Request, Response, Status};
 use zkpnet_actors::coordinator::circuits::{CircuitError, CircuitService};
 use zkpnet_actors::coordinator::worker_registry::{
-    Drain, Notice, Order, OrderSink, Registered, WorkerError, WorkerLink, WorkerRegistryHandle,
+    Asker, Drain, Notice, Order, OrderSink, Registered, WorkerError, WorkerLink,
+    WorkerRegistryHandle,
 };
 use zkpnet_actors::runtime::AskError;
 use zkpnet_actors::worker::prover_pool::CurrentCircuit;
@@ -232,6 +235,11 @@ impl Service {
     }
 }
 
+fn asker<T>(request: &Request<T>) -> Result<Asker, Status> {
+    let Some(name) = request.metadata().get(RESTRICTED_KEY) else { return Ok(Asker::Shared) };
+    wire::worker(name.to_str().unwrap_or_default()).map(Asker::Restricted)
+}
+
 /// Names the leader, in the text for people and in the metadata for programs.
 fn not_leader(leader: Option<String>) -> Status {
     let Some(leader) = leader else {
@@ -332,8 +340,12 @@ impl Worker for Service {
         &self,
         request: Request<proto::FilesRequest>,
     ) -> Result<Response<proto::FilesReply>, Status> {
+        let asker = asker(&request);
         let name = self.admit(request)?.name;
-        let found = self.registry.with_ledger(|ledger| CurrentCircuit::find(ledger, &name));
+        let asker = asker?;
+        let found = self.registry.with_ledger(|ledger| {
+            CurrentCircuit::find(ledger, &name).filter(|found| asker.may_load(ledger, &found.id))
+        });
         Ok(Response::new(found.map(wire::circuit_message).unwrap_or_default()))
     }
 
@@ -366,9 +378,15 @@ impl Worker for Service {
         &self,
         request: Request<proto::FetchKeyRequest>,
     ) -> Result<Response<Self::FetchKeyStream>, Status> {
+        let asker = asker(&request);
         // A digest names the same file in every cluster.
         let request = self.authenticate(request)?;
         let digest = wire::digest(&request.digest, "digest")?;
+        let asker = asker?;
+        if !self.registry.with_ledger(|ledger| asker.may_fetch(ledger, digest)) {
+            // The worker asks the next coordinator, because this one's ledger may be behind.
+            return Err(Status::permission_denied("it is not for this worker"));
+        }
         let is_key = |key: &&Circuit| {
             BlobId::key_of(&key.id, key.proving_key) == BlobId::bellman_key(digest)
         };

@@ -18,7 +18,7 @@ use zkpnet_base::telemetry::trace::TraceContext;
 use zkpnet_ledger::stored::CAPABILITIES_FOR_OLD_RULES;
 use zkpnet_ledger::{
     Attempt, CircuitId, Digest, Effort, FailureCause, FailureKind, Incarnation,
-    PUBLIC_SIGNALS_CEILING, StepTimes, TaskId, WorkerId,
+    PUBLIC_SIGNALS_CEILING, Restriction, StepTimes, TaskId, TenantName, WorkerId,
 };
 use zkpnet_proof::circuit::{NamedFiles, Shortcuts};
 use zkpnet_proof::{Bytes32, CircuitInput, MerkleWitness, UserInput};
@@ -139,8 +139,10 @@ pub(super) fn register(request: proto::WorkRequest, link: WorkerLink) -> Result<
     let holds = request.holds.filter(|_| !is_older).ok_or_else(|| {
         Status::invalid_argument("this worker is older than the last release of zkpnet; upgrade it")
     })?;
+    let restricted = request.restricted.as_ref();
     Ok(Register {
-        worker: worker(&request.worker)?,
+        worker: worker(restricted.map_or(&request.worker, |restricted| &restricted.worker))?,
+        restriction: restricted.map(restriction).transpose()?,
         session: request.session,
         capacity: request.capacity,
         slots: if request.slots == 0 { request.capacity } else { request.slots },
@@ -153,12 +155,28 @@ pub(super) fn register(request: proto::WorkRequest, link: WorkerLink) -> Result<
     })
 }
 
+fn restriction(message: &proto::Restricted) -> Result<Restriction, Status> {
+    let [tenants, circuits] = [&message.tenants, &message.circuits];
+    let is_short = tenants.len().max(circuits.len()) <= Restriction::NAMES_MAX;
+    let parse = || {
+        Restriction::parse(tenants.iter().map(String::as_str), circuits.iter().map(String::as_str))
+    };
+    is_short.then(parse).and_then(Result::ok).flatten().ok_or_else(|| malformed("restricted"))
+}
+
 pub(super) fn register_message(
     request: &Register,
     held_digests: Vec<Vec<u8>>,
 ) -> proto::WorkRequest {
+    let restricted = request.restriction.as_ref().map(|restriction| proto::Restricted {
+        worker: request.worker.to_string(),
+        tenants: restriction.tenants.iter().map(ToString::to_string).collect(),
+        circuits: restriction.circuits.iter().map(ToString::to_string).collect(),
+    });
     proto::WorkRequest {
-        worker: request.worker.as_str().to_owned(),
+        // A coordinator that would ignore the restriction finds no name, and refuses the worker.
+        worker: if restricted.is_some() { String::new() } else { request.worker.to_string() },
+        restricted,
         session: request.session,
         capacity: request.capacity,
         circuits: request.circuits.iter().map(|circuit| circuit.as_str().to_owned()).collect(),
@@ -408,6 +426,7 @@ fn assignment_message(assignment: &Assignment) -> proto::Assignment {
     proto::Assignment {
         lease: Some(lease_message(assignment.task, assignment.attempt)),
         circuit: assignment.circuit.as_str().to_owned(),
+        tenant: assignment.tenant.as_ref().map(ToString::to_string).unwrap_or_default(),
         proving_key: assignment.proving_key.0.to_vec(),
         constraints: assignment.constraints.map(|digest| digest.0.to_vec()).unwrap_or_default(),
         input: Some(input),
@@ -438,6 +457,7 @@ pub(super) fn assignment(message: proto::Assignment) -> Result<Assignment, Statu
         task,
         attempt,
         circuit: CircuitId::stored(&message.circuit).map_err(|_| malformed("circuit"))?,
+        tenant: TenantName::new(&message.tenant).ok(),
         proving_key: digest(&message.proving_key, "proving_key")?,
         constraints: digest(&message.constraints, "constraints").ok(),
         input,
@@ -481,6 +501,7 @@ mod tests {
             task: TaskId(uuid::Uuid::from_u128(5)),
             attempt: Attempt(2),
             circuit: CircuitId::new("merkle-poseidon-4").unwrap(),
+            tenant: TenantName::new("shop").ok(),
             proving_key: Digest([9; 32]),
             constraints: Some(Digest([8; 32])),
             input: CircuitInput::MerklePoseidon(witness),
@@ -496,6 +517,7 @@ mod tests {
         assert_eq!((found.task, found.attempt), (original.task, original.attempt));
         assert_eq!((found.circuit, found.proving_key), (original.circuit, original.proving_key));
         assert!(found.input == original.input);
+        assert_eq!(found.tenant, original.tenant);
         assert_eq!(found.constraints, original.constraints);
         assert!(original.trace.is_some() && found.trace == original.trace);
     }
@@ -509,6 +531,22 @@ mod tests {
                 assert_eq!(assignment(assignment_message(&sent)).unwrap().hints, sent.hints);
             }
         }
+    }
+
+    #[test]
+    fn a_coordinator_that_does_not_read_the_restriction_refuses_the_worker() {
+        let link: WorkerLink = std::sync::Arc::new(|_: Order| Ok(()));
+        let restricted = proto::Restricted {
+            worker: "w".into(),
+            tenants: vec!["shop".into()],
+            circuits: vec!["shop/pay:v1".into()],
+        };
+        let holds = Some(proto::HeldLeases::default());
+        let request =
+            proto::WorkRequest { restricted: Some(restricted), holds, ..Default::default() };
+        let sent = register_message(&register(request.clone(), link.clone()).unwrap(), Vec::new());
+        assert_eq!(sent.restricted, request.restricted);
+        assert!(register(proto::WorkRequest { restricted: None, ..sent }, link).is_err());
     }
 
     #[test]

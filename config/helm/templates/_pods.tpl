@@ -20,6 +20,17 @@
 {{- toYaml $pools }}
 {{- end }}
 
+{{/* Not empty if a pool takes only some tasks. Takes the root and the pool. */}}
+{{- define "zkpnet.isRestricted" -}}
+{{- $worker := (include "zkpnet.settings" (dict "root" (first .) "role" "worker" "own" (last .)) | fromYaml).worker }}
+{{- if or $worker.tenants $worker.circuits }}true{{ end }}
+{{- end }}
+
+{{/* Not empty if a pool has an autoscaler. No metric has the work of other restricted pools. */}}
+{{- define "zkpnet.isScaled" -}}
+{{- if and (ne (first .).Values.autoscaling.kind "none") (or (last .).dedicatedTo (not (include "zkpnet.isRestricted" .))) }}true{{ end }}
+{{- end }}
+
 {{/* A job cannot be changed, so its name ends differently in each revision. */}}
 {{- define "zkpnet.jobSuffix" -}}
 {{ list .Values .Chart.Version .Release.Revision | toJson | sha256sum | trunc 8 }}

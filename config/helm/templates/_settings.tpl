@@ -69,6 +69,9 @@ worker:
   key_file: /run/zkp/worker-key.pem
   ca_file: /run/zkp/ca.pem
   circuit_files_bytes_max: 8GiB
+  {{- with .own.dedicatedTo }}
+  tenants: {{ keys . | sortAlpha | toJson }}
+  {{- end }}
 shutdown:
   grace: {{ .own.graceSeconds }}s
 {{- if .root.Values.bucket.caSecret }}

@@ -3,11 +3,17 @@
 {{- range $name, $own := $pools }}
 {{- /* The values of `memory_gib` that fit this pool and no smaller one. None stands for all. */}}
 {{- $largest := int $own.circuitMemoryGiB }}{{ $below := 0 }}{{ $classes := list }}
-{{- range $pools }}{{ if lt (int .circuitMemoryGiB) $largest }}{{ $below = max $below .circuitMemoryGiB }}{{ end }}{{ end }}
+{{- range $pools }}{{ if and (not (include "zkpnet.isRestricted" (list $ .))) (lt (int .circuitMemoryGiB) $largest) }}{{ $below = max $below .circuitMemoryGiB }}{{ end }}{{ end }}
 {{- if or $below (lt $largest 64) }}
 {{- range list 1 2 4 8 16 32 64 }}{{ if and (gt . $below) (le . $largest) }}{{ $classes = append $classes . }}{{ end }}{{ end }}
 {{- end }}
-{{- if eq $scaling.kind "hpa" }}
+{{- $metric := $scaling.metric }}{{ $series := "zkpnet_work_cpu_seconds" }}{{ $label := "memory_gib" }}
+{{- with $own.dedicatedTo }}
+{{- $series = "zkpnet_dedicated_work_cpu_seconds" }}{{ $metric = $series }}{{ $label = "tenant" }}{{ $classes = list }}
+{{- range . }}{{ $classes = append $classes (int .) }}{{ end }}
+{{- end }}
+{{- if not (include "zkpnet.isScaled" (list $ $own)) }}
+{{- else if eq $scaling.kind "hpa" }}
 ---
 apiVersion: autoscaling/v2
 kind: HorizontalPodAutoscaler
@@ -25,10 +31,10 @@ spec:
     - type: External
       external:
         metric:
-          name: {{ quote $scaling.metric }}
+          name: {{ quote $metric }}
           {{- with $classes }}
           selector:
-            matchExpressions: [{ key: memory_gib, operator: In, values: {{ toStrings . | toJson }} }]
+            matchExpressions: [{ key: {{ $label }}, operator: In, values: {{ toStrings . | toJson }} }]
           {{- end }}
         target: { type: AverageValue, averageValue: {{ quote $own.target }} }
 {{- else if eq $scaling.kind "keda" }}
@@ -54,8 +60,8 @@ spec:
         serverAddress: {{ required "KEDA needs autoscaling.prometheusUrl" $scaling.prometheusUrl | quote }}
         # Every coordinator that has a leader reports all work.
         query: >-
-          sum(max by (state, memory_gib) (zkpnet_work_cpu_seconds{namespace="{{ $.Release.Namespace }}"
-          {{- with $classes }},memory_gib=~"{{ join "|" . }}"{{ end }}}))
+          sum(max by (state, {{ $label }}) ({{ $series }}{namespace="{{ $.Release.Namespace }}"
+          {{- with $classes }},{{ $label }}=~"{{ join "|" . }}"{{ end }}}))
         threshold: {{ quote $own.target }}
         # A failed scrape must not look like an empty queue.
         ignoreNullValues: "false"

@@ -7,7 +7,7 @@ metadata:
   name: {{ $name }}
   namespace: {{ $.Release.Namespace | quote }}
 spec:
-  {{- if eq $.Values.autoscaling.kind "none" }}
+  {{- if not (include "zkpnet.isScaled" (list $ $own)) }}
   replicas: {{ $own.replicas }}
   {{- end }}
   {{- /* Each pool has a role of its own, because autoscalers refuse selectors that overlap. */}}

@@ -18,3 +18,12 @@ rules:
       metricsQuery: >-
         sum(max by (status) (zkpnet_tasks{<<.LabelMatchers>>,status=~"pending|assigned|in_progress"}
         and on (namespace, instance) zkpnet_work_cpu_seconds))
+        - (max(zkpnet_dedicated_open_tasks{<<.LabelMatchers>>}
+        and on (namespace, instance) zkpnet_work_cpu_seconds) or vector(0))
+    # For the chart's pools with `dedicatedTo`.
+    - seriesQuery: 'zkpnet_dedicated_work_cpu_seconds{namespace!=""}'
+      resources:
+        overrides:
+          namespace: { resource: namespace }
+      metricsQuery: >-
+        sum(max by (state, tenant) (zkpnet_dedicated_work_cpu_seconds{<<.LabelMatchers>>}))

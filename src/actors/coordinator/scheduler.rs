@@ -24,7 +24,7 @@ use tokio::sync::watch;
 use zkpnet_base::telemetry::table;
 use zkpnet_ledger::{
     Attempt, CircuitId, Command, Event, FleetMember, Ledger, Placement, Plan, Policy, Recall,
-    TaskId, Term, UnixMillis,
+    TaskId, TenantId, Term, UnixMillis,
 };
 use zkpnet_raft::ProposeError;
 
@@ -62,6 +62,7 @@ impl SchedulerHandle {
         &self,
         raft: &RaftNodeHandle,
         task: TaskId,
+        tenant: TenantId,
         circuit: &CircuitId,
     ) -> Option<(Command, TakeDecision)> {
         let vacancies = Arc::clone(&self.vacancies.borrow());
@@ -69,7 +70,7 @@ impl SchedulerHandle {
             return None;
         }
         let FleetMember { worker, incarnation, .. } =
-            raft.with_ledger(|ledger| ledger.vacancy(&vacancies.fleet, circuit).cloned())?;
+            raft.with_ledger(|ledger| ledger.vacancy(&vacancies.fleet, tenant, circuit).cloned())?;
         if vacancies.is_used.swap(true, Ordering::Relaxed) {
             return None;
         }

@@ -6,4 +6,5 @@
 
 pub mod preparer;
 pub mod prover_pool;
+mod restriction;
 pub mod session;

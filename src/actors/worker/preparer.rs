@@ -16,7 +16,7 @@ use std::sync::Arc;
 use std::sync::mpsc::{Receiver, TryRecvError, channel};
 use std::time::{Duration, Instant};
 use zkpnet_groth16::{KeygenProgress, KeygenStatus};
-use zkpnet_ledger::{Digest, PreparationJob};
+use zkpnet_ledger::{Digest, PreparationJob, TenantName};
 use zkpnet_proof::Stop;
 
 const CALL_PAUSE: Duration = Duration::from_secs(2);
@@ -100,16 +100,20 @@ impl Preparer {
         match work.as_mut().filter(|work| Some(&work.job) == reply.job.as_ref()) {
             Some(work) => std::mem::replace(&mut work.received, reply.received) < reply.received,
             None => {
-                *work = reply.job.map(|job| self.begin(job));
+                *work = reply.job.map(|job| self.begin(job, reply.tenant.as_ref()));
                 false
             }
         }
     }
 
-    fn begin(&self, job: PreparationJob) -> Work {
-        tracing::info!(circuit = %job.circuit, attempt = job.attempt, "prepares a key");
+    fn begin(&self, job: PreparationJob, tenant: Option<&TenantName>) -> Work {
         let (progress, stop) = (Arc::<KeygenProgress>::default(), Stop::new());
         let (done, result) = channel();
+        if !self.profile.accepts(tenant, &job.circuit) {
+            let made = Some(Err("the worker's restriction does not allow the circuit".into()));
+            return Work { job, progress, result, made, received: 0, _stop: StopOnDrop(stop) };
+        }
+        tracing::info!(circuit = %job.circuit, attempt = job.attempt, "prepares a key");
         let (prover, own_job) = (Arc::clone(&self.prover), job.clone());
         let (own_progress, own_stop) = (Arc::clone(&progress), stop.clone());
         let make = move || {

@@ -302,7 +302,13 @@ metrics! {
             "Estimated CPU time of the tasks whose state is waiting or running. The state finished \
              has that of the last minute's tasks, per second. memory_gib is the memory that their \
              circuits need, rounded up to a power of two; 64 includes all above. A member without \
-             a leader exports none."
+             a leader exports none. Tenants with dedicated workers are left out, and so is what \
+             restricted workers prove."
+        DEDICATED_WORK: GAUGE, "zkpnet_dedicated_work_cpu_seconds" ["state", "tenant"],
+            COORDINATOR, only with "dedicated workers";
+            "The same for each tenant with dedicated workers, by its number."
+        DEDICATED_TASKS: GAUGE, "zkpnet_dedicated_open_tasks", COORDINATOR;
+            "Open tasks of tenants with dedicated workers."
         QUEUE_LIMIT: GAUGE, "zkpnet_queue_limit_tasks", COORDINATOR;
             "Limit on open tasks (`tasks.queued_tasks_max`)."
         OPEN_INPUT_BYTES: GAUGE, "zkpnet_open_input_bytes", COORDINATOR;

@@ -32,6 +32,8 @@ fn sample(spec: &KeySpec) -> &'static str {
             "tenant=shop;digest=0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef;\
              prover=/opt/my%20prover prove;environment=DEVICES=0%2C1;time_max=5m"
         }
+        "worker.tenants" => "shop,bank-2",
+        "worker.circuits" => "Pay,shop/vote:v2",
         "prover.preload" => "merkle-poseidon-8,merkle-poseidon-32",
         // `tls_enabled: true` would need further keys.
         "raft.bootstrap" | "witness.rewrite" | "arm.neon" => "false",

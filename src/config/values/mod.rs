@@ -10,6 +10,7 @@ mod bucket;
 mod headers;
 mod network;
 mod programs;
+mod restrictions;
 mod scalars;
 mod subject;
 mod units;
@@ -20,12 +21,13 @@ pub use headers::SecretHeaders;
 pub(crate) use network::DatabaseHost;
 pub use network::{Address, Host, HttpUrl, Network, Peer, WebOrigin};
 pub use programs::CircuitPrograms;
+pub use restrictions::{NamedCircuit, NamedTenant};
 pub use scalars::{
     CircuitName, Id, InputChecker, KeyRequirement, LogFormat, LogLevel, Secret, SslMode,
     VectorInstructions,
 };
 pub use subject::SubjectGrant;
-pub use units::{ByteSize, parse_duration};
+pub use units::{ByteSize, parse_duration, parse_size, render_duration};
 
 use super::quoting::{has_credentials, quote};
 use super::yaml::{Content, Node, Position};

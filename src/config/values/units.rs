@@ -77,6 +77,19 @@ pub fn parse_duration(text: &str) -> Result<Duration, DurationError> {
     scale(digits, *size).map(Duration::from_millis).ok_or(DurationError::TooLong)
 }
 
+/// The inverse of [`parse_duration`].
+#[must_use]
+pub fn render_duration(time: Duration) -> String {
+    // Durations are parsed from whole milliseconds, so nothing is lost here.
+    render(u64::try_from(time.as_millis()).unwrap_or(u64::MAX), &DURATION_UNITS)
+}
+
+/// Parses a size of the command line, as the configuration does.
+#[must_use]
+pub fn parse_size(text: &str) -> Option<ByteSize> {
+    ByteSize::from_text(text).ok()
+}
+
 impl Value for Duration {
     const EXPECTED: &'static str = "a duration such as 500ms, 3s, 5m, 24h or 7d";
 
@@ -95,8 +108,7 @@ impl Value for Duration {
     }
 
     fn render(&self) -> Option<String> {
-        // Durations are parsed from whole milliseconds, so nothing is lost here.
-        Some(render(u64::try_from(self.as_millis()).unwrap_or(u64::MAX), &DURATION_UNITS))
+        Some(render_duration(*self))
     }
 }
 

@@ -28,6 +28,7 @@ pub(super) mod results;
 pub(super) mod sindri;
 mod snarkjs;
 pub(super) mod tasks;
+mod tenant_changes;
 pub(super) mod tenants;
 pub(super) mod uploads;
 pub(super) mod usage;

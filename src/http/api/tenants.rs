@@ -1,16 +1,18 @@
 //! Tenants: `/api/v1/tenants` and `/api/v1/usage`.
 
 use super::call::{ApiResult, Call};
-use crate::problem::{FieldError, Problem};
-use crate::request::{FromFields as _, Query, RequestId, rfc3339};
+use super::tenant_changes::{NewTenant, TenantChange, new_tenant, tenant_change};
+use crate::problem::Problem;
+use crate::request::{Query, RequestId, rfc3339};
 use actix_web::HttpResponse;
 use actix_web::web::{Path, Payload};
 use zkpnet_actors::coordinator::raft_node::{Consistency, RaftNodeHandle};
 use zkpnet_actors::coordinator::tasks::read_error;
 use zkpnet_api::{
-    DeletedTenantDocument, NewTenantRequest, QuotaDocument, TenantDocument, TenantListResponse,
+    ChangeTenantRequest, DeletedTenantDocument, NewTenantRequest, TenantDocument,
+    TenantListResponse,
 };
-use zkpnet_ledger::{DeletedTenant, Ledger, Rejection, Tenant, TenantId, TenantName};
+use zkpnet_ledger::{DeletedTenant, Ledger, Rejection, Tenant, TenantId};
 use zkpnet_macros::api_response;
 
 fn tenant_document(tenant: &Tenant, ledger: &Ledger) -> TenantDocument {
@@ -32,6 +34,7 @@ fn document_storing(stored_bytes: u64, tenant: &Tenant, ledger: &Ledger) -> Tena
         tenant: tenant.name.to_string(),
         number: Some(tenant.id.0),
         quota: tenant.quota.clone().into(),
+        settings: ledger.settings_of(tenant.id).into(),
         open_tasks: usage.open_tasks,
         running_tasks: usage.running,
         stored_bytes,
@@ -119,25 +122,20 @@ fn tenant_response(
     )
 )]
 pub(crate) async fn create(call: Call, payload: Payload) -> ApiResult {
-    let decode = |body| {
-        let NewTenantRequest { name, quota } = NewTenantRequest::from_body(body)?;
-        let name = TenantName::new(&name);
-        let name = name.map_err(|error| FieldError::new("name", error.to_string()))?;
-        Ok((name, quota))
-    };
-    let (name, quota) = call.read_json(payload, decode).await?;
+    let NewTenant { name, quota, settings } = call.read_json(payload, new_tenant).await?;
     let accounts = call.caller.accounts(&call.state);
-    let tenant = accounts.add_tenant(name, quota.into()).await?;
+    let tenant = accounts.add_tenant(name, quota, settings).await?;
     Ok(HttpResponse::Created().json(tenant_response(accounts.raft, tenant, call.id)?))
 }
 
-/// Change a tenant's quota
+/// Change a tenant's quota or settings
 ///
-/// A number that is missing in the request is no longer limited.
+/// The request replaces all four quotas, and one that is missing is no longer limited. A request
+/// that has only settings keeps the quotas. A setting that is missing always stays.
 #[utoipa::path(
     put, path = "/api/v1/tenants/{name}", tag = "keys", operation_id = "changeTenant",
     params(("name" = String, Path, description = "The tenant's name")),
-    request_body = QuotaDocument,
+    request_body = ChangeTenantRequest,
     responses(
         (status = 200, description = "The tenant", body = TenantResponse),
         (status = 404, description = "There is no such tenant"),
@@ -145,9 +143,9 @@ pub(crate) async fn create(call: Call, payload: Payload) -> ApiResult {
     )
 )]
 pub(crate) async fn change(call: Call, payload: Payload, path: Path<String>) -> ApiResult {
-    let quota = call.read_json(payload, QuotaDocument::from_body).await?;
+    let TenantChange { quota, settings } = call.read_json(payload, tenant_change).await?;
     let accounts = call.caller.accounts(&call.state);
-    let tenant = accounts.set_quota(&path, quota.into()).await?;
+    let tenant = accounts.change_tenant(&path, quota, settings).await?;
     Ok(HttpResponse::Ok().json(tenant_response(accounts.raft, tenant, call.id)?))
 }
 

@@ -1,13 +1,13 @@
 //! `GET /api/v1/workers`: the workers in the ledger, the same on every coordinator.
 
 use super::page::{Page, requested_bytes};
-use crate::access::hides_work;
+use crate::access::{hides_work, sees_tenants};
 use crate::problem::Problem;
 use crate::request::{Query, RequestId, rfc3339};
 use crate::state::AppState;
 use actix_web::{HttpRequest, HttpResponse, web};
-use zkpnet_actors::coordinator::tasks::WorkerView;
-use zkpnet_api::{PausedDocument, WorkerDocument, WorkerListResponse};
+use zkpnet_actors::coordinator::tasks::{RestrictionView, WorkerView};
+use zkpnet_api::{PausedDocument, RestrictionDocument, WorkerDocument, WorkerListResponse};
 use zkpnet_ledger::{CircuitId, WorkerState};
 use zkpnet_raft::PausedWorker;
 
@@ -20,8 +20,16 @@ fn paused_document(circuit: Option<&CircuitId>, paused: PausedWorker) -> PausedD
     }
 }
 
+pub(crate) fn restriction_document(view: &RestrictionView) -> RestrictionDocument {
+    RestrictionDocument {
+        tenants: view.restriction.tenants.iter().map(ToString::to_string).collect(),
+        circuits: view.restriction.circuits.iter().map(ToString::to_string).collect(),
+        missing_tenants: view.missing_tenants.iter().map(ToString::to_string).collect(),
+    }
+}
+
 fn worker_document(view: WorkerView) -> WorkerDocument {
-    let WorkerView { worker, held, paused, paused_circuits } = view;
+    let WorkerView { worker, restriction, held, paused, paused_circuits } = view;
     let circuits = paused_circuits.into_iter().map(|(id, it)| paused_document(Some(&id), it));
     let circuits: Vec<_> = circuits.collect();
     WorkerDocument {
@@ -34,6 +42,7 @@ fn worker_document(view: WorkerView) -> WorkerDocument {
         capacity: worker.capacity,
         held: Some(held),
         circuits: worker.circuits.iter().map(ToString::to_string).collect(),
+        restricted_to: restriction.as_ref().map(restriction_document),
         version: worker.version.into(),
         registered_at: rfc3339(worker.registered_at),
         lost_at: worker.lost_at.map(rfc3339),
@@ -66,6 +75,11 @@ pub(crate) async fn list(
     if hides_work(&state, &request).await {
         for worker in &mut workers {
             worker.held = None;
+        }
+    }
+    if !sees_tenants(&state, &request).await {
+        for restriction in workers.iter_mut().filter_map(|worker| worker.restricted_to.as_mut()) {
+            *restriction = RestrictionDocument::default();
         }
     }
     Ok(HttpResponse::Ok().json(WorkerListResponse {

@@ -75,6 +75,7 @@ const fn unserved_circuit(reason: &WaitingFor) -> Option<&CircuitId> {
     match reason {
         WaitingFor::WorkerForCircuit(circuit)
         | WaitingFor::WorkerWithMemory { circuit, .. }
+        | WaitingFor::DedicatedWorker(circuit)
         | WaitingFor::WorkerWithProgram(circuit) => Some(circuit),
         _ => None,
     }

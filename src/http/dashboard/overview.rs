@@ -9,6 +9,7 @@ use super::time_range::TimeRange;
 use super::words::{ago, count, duration, failure_text, number, sentence};
 use super::{Viewer, coordinators, times};
 use crate::api::tasks::document::waiting_for_text;
+use crate::api::workers::restriction_document;
 use crate::problem::Problem;
 use crate::state::AppState;
 use maud::{Markup, html};
@@ -194,7 +195,7 @@ fn shown_workers(now: UnixMillis, mut workers: Vec<WorkerView>, fleet: &[FleetMe
 }
 
 fn worker(now: UnixMillis, view: &WorkerView, fleet: &[FleetMember]) -> Markup {
-    let WorkerView { worker, held, paused, paused_circuits } = view;
+    let WorkerView { worker, restriction, held, paused, paused_circuits } = view;
     let trouble = match (worker.state, paused) {
         (WorkerState::Lost | WorkerState::Left, _) => {
             let at = worker.lost_at.unwrap_or(now);
@@ -217,6 +218,11 @@ fn worker(now: UnixMillis, view: &WorkerView, fleet: &[FleetMember]) -> Markup {
     html! {
         tr {
             td.name { (worker.id) @if let Some((_, why)) = &trouble { (why) }
+                @if let Some(view) = restriction {
+                    span.more.bad[!view.missing_tenants.is_empty()] {
+                        "only for " (restriction_document(view))
+                    }
+                }
                 @for (circuit, paused) in paused_circuits {
                     span.more.bad { "paused for " (circuit.public_name()) ": " (paused.reason) }
                 }
@@ -293,7 +299,7 @@ mod tests {
             registered_at: NOW,
             lost_at: None,
         };
-        WorkerView { worker, held: 2, paused: None, paused_circuits: Vec::new() }
+        WorkerView { worker, restriction: None, held: 2, paused: None, paused_circuits: Vec::new() }
     }
 
     #[test]

@@ -1,12 +1,12 @@
 //! The tenants on an operator's pages: a row for each, and links to their tasks.
 
 use super::history::{End, History};
-use super::words::{ago, count, number};
+use super::words::{ago, count, duration, number};
 use maud::{Markup, html};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use zkpnet_actors::coordinator::tasks::TenantActivity;
-use zkpnet_ledger::{CircuitId, TenantId, UnixMillis};
+use zkpnet_ledger::{CircuitId, TenantId, TenantSettings, UnixMillis};
 
 /// How many tenants the table has. The list of tasks offers all of them.
 const ROWS_MAX: usize = 100;
@@ -98,8 +98,21 @@ pub(super) fn section(history: &History) -> Markup {
     }
 }
 
+/// `None` if all are those of the cluster.
+fn own_settings(settings: &TenantSettings) -> Option<String> {
+    let times = [
+        ("keeps tasks", settings.retention.age_ms),
+        ("keeps results at least", settings.retention.min_ms),
+        ("archives for", settings.archive_age_ms),
+    ];
+    let times =
+        times.into_iter().filter_map(|(what, ms)| Some(format!("{what} {}", duration(ms?))));
+    let workers = settings.has_dedicated_workers.then(|| "dedicated workers".to_owned());
+    workers.into_iter().chain(times).reduce(|all, next| format!("{all}, {next}"))
+}
+
 fn cells(history: &History, row: &Row<'_>) -> Markup {
-    let TenantActivity { tenant, usage } = row.activity;
+    let TenantActivity { tenant, settings, usage } = row.activity;
     let link = |status: &str, tasks: u64| {
         html! {
             @if tasks == 0 { span.quiet { "0" } } @else {
@@ -110,7 +123,10 @@ fn cells(history: &History, row: &Row<'_>) -> Markup {
     };
     html! {
         tr {
-            td { a.name href={ "/tasks?tenant=" (tenant.name) } { (tenant.name) } }
+            td {
+                a.name href={ "/tasks?tenant=" (tenant.name) } { (tenant.name) }
+                @if let Some(own) = own_settings(settings) { span.more { (own) } }
+            }
             td.number { (link("pending", row.waiting)) }
             td.number.wide.quiet {
                 @if let Some(since) = row.since { (ago(history.activity.now, since)) }

@@ -9,7 +9,7 @@ use crate::blob_records::PreparationState;
 use crate::digest::Digest;
 use crate::ids::{CircuitId, KeyId, TaskId, TenantId, WebhookId};
 use crate::labels::Labels;
-use crate::record::{CheckInputs, Quota, Tenant};
+use crate::record::{CheckInputs, Quota, Tenant, TenantSettings};
 use crate::state::Ledger;
 use crate::task::Task;
 
@@ -133,11 +133,18 @@ impl Ledger {
             submissions_per_minute_max,
             stored_bytes_max,
         } = tenant.quota;
+        let TenantSettings { has_dedicated_workers, retention, archive_age_ms } =
+            self.settings_of(tenant.id);
+        let seconds = |ms: Option<u64>| ms.map(|ms| ms / 1_000);
         let described = (self.object(tenant.id, ObjectKind::Tenant, tenant.name.as_str())?)
             .with_some("open_tasks_max", open_tasks_max)
             .with_some("running_tasks_max", running_tasks_max)
             .with_some("submissions_per_minute_max", submissions_per_minute_max)
-            .with_some("stored_bytes_max", stored_bytes_max);
+            .with_some("stored_bytes_max", stored_bytes_max)
+            .with_some("dedicated_workers", has_dedicated_workers.then_some(true))
+            .with_some("retention_seconds", seconds(retention.age_ms))
+            .with_some("retention_min_seconds", seconds(retention.min_ms))
+            .with_some("archive_retention_seconds", seconds(archive_age_ms));
         Some(described)
     }
 

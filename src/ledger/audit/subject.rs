@@ -44,9 +44,9 @@ impl Command {
             Self::AddKey(key) | Self::AddCircuitKey(key, _) => Some(Subject::ApiKey(key.id)),
             Self::EndKey { key, .. } => Some(Subject::ApiKey(*key)),
             Self::AddTenant { name, .. } => Some(Subject::TenantNamed(name)),
-            Self::SetQuota { tenant, .. } | Self::DeleteTenant { tenant, .. } => {
-                Some(Subject::Tenant(*tenant))
-            }
+            Self::SetQuota { tenant, .. }
+            | Self::ChangeTenant { tenant, .. }
+            | Self::DeleteTenant { tenant, .. } => Some(Subject::Tenant(*tenant)),
             Self::NoteMember { number, .. } => Some(Subject::Member(*number)),
             Self::DeleteTask { tenant, task, .. } => Some(Subject::Task(*tenant, *task)),
             Self::DeleteTasks { tenant, labels, .. } => Some(Subject::Job(*tenant, labels)),
@@ -60,6 +60,7 @@ impl Command {
             | Self::CancelTask { .. }
             | Self::CancelTasks { .. }
             | Self::RegisterWorker { .. }
+            | Self::RegisterRestricted(_)
             | Self::DrainWorker { .. }
             | Self::LoseWorker { .. }
             | Self::RetireWorker { .. }

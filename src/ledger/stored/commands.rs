@@ -61,6 +61,8 @@ numbered! {
     [51] NoteMember { number, member },
     [60] CancelTasks { tenant, tasks, at },
     [61] DeleteTasks { tenant, labels, tasks },
+    [65] RegisterRestricted(worker),
+    [66] ChangeTenant { tenant, change, at },
     [250, 1] SetCircuitField(circuit, field),
     [250, 3] LoseInputs { tasks, at },
     [250, 4] AddCircuitKey(key, circuit),

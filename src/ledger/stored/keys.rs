@@ -63,6 +63,8 @@ pub(super) fn of_record(key: &RecordKey) -> Vec<u8> {
             (23, [numbers.as_slice(), circuit.as_bytes()].concat())
         }
         RecordKey::Unmeasured(task) => return of_task(24, *task),
+        RecordKey::WorkerRestriction(id) => (35, id.as_str().into()),
+        RecordKey::TenantSettings(id) => (36, id.0.to_be_bytes().into()),
     };
     [&[kind], id.as_slice()].concat()
 }

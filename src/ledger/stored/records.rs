@@ -44,6 +44,8 @@ numbered! {
     [26] Audit(entry),
     [27] KnownMember(number, member),
     [34] WebhookFilter(tenant, webhook, filter),
+    [38] WorkerRestriction(record),
+    [39] TenantSettings(record),
     [250, 1] CircuitFields(circuit, fields),
     [250, 2] CircuitOfKey(key, circuit),
 }

@@ -192,3 +192,21 @@ fn the_last_releases_rules_get_the_bare_command() {
     let logged = LogCommand::new(by(OPERATORS, command.clone()), RulesVersion::OLDEST_SERVED);
     assert_eq!(logged, LogCommand::Current(command));
 }
+
+#[test]
+fn a_tenants_settings_are_recorded_with_their_old_and_new_values() {
+    let mut world = World::new();
+    let tenant = world.add_tenant("shop", Quota::default());
+    let mut set = |is_dedicated, age_ms| {
+        let change = SettingsChange {
+            has_dedicated_workers: Some(is_dedicated),
+            retention_age_ms: Some(Some(age_ms)),
+            ..SettingsChange::default()
+        };
+        audited(&mut world, Command::ChangeTenant { tenant, change, at: START })
+    };
+    assert!(set(true, 60_000).contains("dedicated_workers:>true"));
+    let said = set(false, 90_000);
+    assert!(said.contains("dedicated_workers:true>"), "{said}");
+    assert!(said.contains("retention_seconds:60>90"), "{said}");
+}

@@ -25,6 +25,8 @@ mod programs;
 mod queries;
 mod replays;
 mod restore;
+mod restricted;
+mod retention;
 mod rollback;
 mod shares;
 mod sign_outs;

@@ -119,7 +119,10 @@ fn a_vacancy_is_of_who_would_be_given_the_next_task_and_there_is_none_while_one_
     world.register(named("a"), 1, 1, 1);
     let vacancy = |world: &World| {
         let fleet = world.fleet();
-        let member = world.ledger.vacancy(&fleet, &circuit().id).map(|it| it.worker.clone());
+        let member = world
+            .ledger
+            .vacancy(&fleet, TenantId::DEFAULT, &circuit().id)
+            .map(|it| it.worker.clone());
         member.filter(|_| world.ledger.has_vacancy(&fleet, world.now))
     };
     let first = vacancy(&world).unwrap();
@@ -238,7 +241,7 @@ fn a_circuit_that_is_paused_on_a_worker_holds_up_no_other_and_gets_one_trial_at_
     };
     let (paused, on_trial) = (with(CircuitPause::Paused), with(CircuitPause::OnTrial));
     assert_eq!(tasks(&world.ledger.place(&paused, world.now, 9)), [healthy]);
-    assert_eq!(world.ledger.vacancy(&paused, &circuit().id), None);
+    assert_eq!(world.ledger.vacancy(&paused, TenantId::DEFAULT, &circuit().id), None);
     let stopped = world.ledger.stopped_circuits(&paused);
     assert_eq!(stopped, [circuit().id]);
     let outlook = world.ledger.outlook(world.task(healthy), world.now, None, 9, &stopped);

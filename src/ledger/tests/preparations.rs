@@ -192,11 +192,11 @@ fn a_deleted_tenant_leaves_no_preparation() {
 fn a_preparation_asks_for_a_worker_until_it_ends() {
     let mut world = with_circuit();
     request(&mut world).unwrap();
-    assert_eq!(world.ledger.work(START, &|_| 50)[&9].waiting_ms, 50);
+    assert_eq!(world.ledger.work(START, &|_| 50).shared[&9].waiting_ms, 50);
     begin(&mut world, 1, 11).unwrap();
-    assert_eq!(world.ledger.work(START, &|_| 50)[&9].running_ms, 50);
+    assert_eq!(world.ledger.work(START, &|_| 50).shared[&9].running_ms, 50);
     finish(&mut world, 1).unwrap();
-    assert!(world.ledger.work(START, &|_| 50).is_empty());
+    assert!(world.ledger.work(START, &|_| 50).shared.is_empty());
 }
 
 #[test]

@@ -7,7 +7,7 @@ use super::*;
 /// The work if each task takes a second, with the tasks that have ended in the last minute.
 fn work_seconds(world: &World) -> Vec<[u64; 3]> {
     let work = world.ledger.work(UnixMillis(world.now.0.saturating_sub(60_000)), &|_| 1_000);
-    let work = work.values().map(|it| [it.waiting_ms, it.running_ms, it.finished_ms]);
+    let work = work.shared.values().map(|it| [it.waiting_ms, it.running_ms, it.finished_ms]);
     work.map(|it| it.map(|ms| ms / 1_000)).filter(|it| *it != [0; 3]).collect()
 }
 
@@ -78,8 +78,10 @@ fn an_ended_task_counts_for_a_while_if_it_needed_a_worker() {
 #[test]
 fn a_fleet_that_was_just_lost_is_not_turned_off() {
     let mut world = World::with_worker(1);
-    assert!(!world.ledger.is_fleet_off(START));
+    let task = world.submit();
+    let is_off = |world: &World, since| world.ledger.is_fleet_off(world.task(task), since);
+    assert!(!is_off(&world, START));
     world.now(10);
     world.lose(1);
-    assert!(!world.ledger.is_fleet_off(START) && world.ledger.is_fleet_off(world.now));
+    assert!(!is_off(&world, START) && is_off(&world, world.now));
 }

@@ -220,8 +220,8 @@ pub struct FleetFacts {
     pub paused_circuits: Vec<(zkpnet_ledger::CircuitId, PausedWorker)>,
     /// The circuits that no worker proves because of that.
     pub stopped_circuits: Vec<zkpnet_ledger::CircuitId>,
-    /// The memory of the largest live worker. `None` without workers, or if one of them does not
-    /// report its memory.
+    /// The memory of the largest live worker without a restriction. `None` if there is none, or if
+    /// one does not report its memory.
     pub worker_memory_max: Option<u64>,
     /// How many tasks all live workers together prove at once.
     pub slots: u64,

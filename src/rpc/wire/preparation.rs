@@ -5,7 +5,7 @@ use super::{digest, malformed, proto, worker};
 use crate::worker_text::shown;
 use tonic::Status;
 use zkpnet_actors::coordinator::circuits::{PreparationCall, PreparationNews, PreparationReply};
-use zkpnet_ledger::{CircuitId, Preparation, PreparationJob};
+use zkpnet_ledger::{CircuitId, Preparation, PreparationJob, TenantName};
 
 fn job(message: &proto::PreparationJob) -> Result<PreparationJob, Status> {
     Ok(PreparationJob {
@@ -61,9 +61,17 @@ pub(crate) fn call_message(call: PreparationCall) -> proto::PrepareRequest {
 
 pub(crate) fn reply(message: &proto::PrepareReply) -> Option<PreparationReply> {
     let job = message.job.as_ref().map(job).transpose().ok()?;
-    Some(PreparationReply { job, received: message.received })
+    Some(PreparationReply {
+        job,
+        received: message.received,
+        tenant: TenantName::new(&message.tenant).ok(),
+    })
 }
 
 pub(crate) fn reply_message(reply: &PreparationReply) -> proto::PrepareReply {
-    proto::PrepareReply { job: reply.job.as_ref().map(job_message), received: reply.received }
+    proto::PrepareReply {
+        job: reply.job.as_ref().map(job_message),
+        received: reply.received,
+        tenant: reply.tenant.as_ref().map(ToString::to_string).unwrap_or_default(),
+    }
 }

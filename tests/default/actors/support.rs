@@ -359,6 +359,7 @@ pub(crate) fn profile(name: &str) -> WorkerProfile {
         capacity: 1,
         memory_bytes: u64::MAX,
         circuits: all_circuits(),
+        restriction: None,
     }
 }
 

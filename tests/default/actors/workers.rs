@@ -114,6 +114,7 @@ impl Hand {
             slots: capacity,
             memory_bytes: u64::MAX,
             circuits: [all_circuits(), vec![CircuitId::new(CircuitId::USERS).unwrap()]].concat(),
+            restriction: None,
             version: "0".into(),
             held_keys: BTreeSet::new(),
             holds: holds.iter().copied().collect(),

@@ -25,6 +25,7 @@ mod programs;
 mod prover_settings;
 mod published;
 mod responses;
+mod restricted;
 mod retries;
 mod rollback;
 mod shortcuts;

@@ -9,13 +9,13 @@ use zkpnet_test_support::{Client, Response, poll_until, said_with, succeeded};
 
 /// A sender of requests to one node.
 #[derive(Clone)]
-struct User {
-    client: Client,
+pub(super) struct User {
+    pub(super) client: Client,
     secret: String,
 }
 
 impl User {
-    fn operator(lab: &Lab, client: &Client) -> Self {
+    pub(super) fn operator(lab: &Lab, client: &Client) -> Self {
         let token = std::fs::read_to_string(lab.path("token")).unwrap();
         Self { client: client.clone(), secret: token.trim().to_owned() }
     }
@@ -24,7 +24,7 @@ impl User {
         Self { client: client.clone(), secret: self.secret.clone() }
     }
 
-    fn send_once(&self, method: &str, path: &str, body: &Value) -> Response {
+    pub(super) fn send_once(&self, method: &str, path: &str, body: &Value) -> Response {
         let bearer = format!("Bearer {}", self.secret);
         let mut headers = vec![("authorization", &*bearer), ("content-type", "application/json")];
         headers.extend(path.ends_with("/prove").then_some(("idempotency-key", "order-1")));
@@ -33,18 +33,18 @@ impl User {
     }
 
     /// Repeats the request while there is no leader.
-    fn send(&self, method: &str, path: &str, body: &Value) -> Response {
+    pub(super) fn send(&self, method: &str, path: &str, body: &Value) -> Response {
         poll_until("a leader", || {
             Some(self.send_once(method, path, body)).filter(|response| response.status != 503)
         })
     }
 
-    fn get(&self, path: &str) -> Response {
+    pub(super) fn get(&self, path: &str) -> Response {
         self.send("GET", path, &Value::Null)
     }
 
     /// Returns the new tenant's number.
-    fn add_tenant(&self, name: &str) -> u64 {
+    pub(super) fn add_tenant(&self, name: &str) -> u64 {
         // A new cluster knows tenants after a moment.
         poll_until("the tenant", || {
             self.send("POST", "tenants", &json!({"name": name}));
@@ -54,7 +54,7 @@ impl User {
         })
     }
 
-    fn admin_of(&self, tenant: &str) -> Self {
+    pub(super) fn admin_of(&self, tenant: &str) -> Self {
         let wanted = json!({"name": "backend", "role": "admin", "tenant": tenant});
         let key = self.send("POST", "keys", &wanted);
         assert_eq!(key.status, 201, "{}", key.text);
@@ -66,14 +66,14 @@ impl User {
         said_with(code, &command.env("ZKPNET_API_KEY", &self.secret).bounded_output().unwrap())
     }
 
-    fn add_circuit(&self, has_key: bool) {
+    pub(super) fn add_circuit(&self, has_key: bool) {
         let zkey = has_key.then(|| age_check("bn128", "circuit.zkey"));
         let mut add = add(&self.client, "age", "bn128", zkey.as_deref());
         succeeded(add.args((!has_key).then_some("--dev-key")).env("ZKPNET_API_KEY", &self.secret));
     }
 
     /// Submits a task, always with the same idempotency key. There is no worker, so it stays open.
-    fn submit(&self) -> String {
+    pub(super) fn submit(&self) -> String {
         let inputs = std::fs::read(age_check("bn128", "input.json")).unwrap();
         let inputs: Value = serde_json::from_slice(&inputs).unwrap();
         let task = self.send("POST", "circuits/age/prove", &json!({"inputs": inputs}));

@@ -146,6 +146,36 @@ fn filtered_webhook(created_at: UnixMillis) -> Command {
     Command::Webhook(Box::new(WebhookCommand::AddFiltered(webhook, filter)))
 }
 
+fn restricted_worker(registered_at: UnixMillis) -> Command {
+    let worker = Worker {
+        id: WorkerId::new("restricted").unwrap(),
+        incarnation: Incarnation(1),
+        session: 94,
+        capacity: 2,
+        circuits: vec![CircuitId::new(CircuitId::USERS).unwrap()],
+        version: "9".into(),
+        state: WorkerState::Active,
+        registered_at,
+        lost_at: None,
+    };
+    let restriction = Restriction::parse(["default"], ["default/later"]).unwrap().unwrap();
+    Command::RegisterRestricted(Box::new(RestrictedWorker {
+        worker,
+        restriction,
+        memory_bytes: 95,
+    }))
+}
+
+fn changed_tenant(at: UnixMillis) -> Command {
+    let change = SettingsChange {
+        has_dedicated_workers: Some(true),
+        retention_age_ms: Some(Some(96_000_000)),
+        retention_min_ms: Some(None),
+        archive_age_ms: None,
+    };
+    Command::ChangeTenant { tenant: TenantId::DEFAULT, change, at }
+}
+
 /// The commands of the newest rules, and the records that they leave in a new layout.
 fn unreleased(mut ledger: Ledger) -> String {
     let task = |number| TaskId(uuid::Uuid::from_u128(number));
@@ -189,6 +219,8 @@ fn unreleased(mut ledger: Ledger) -> String {
         ("cancel tasks", Command::CancelTasks { tenant, tasks: vec![task(82)], at: ledger.now() }),
         ("delete tasks", Command::DeleteTasks { tenant, labels: job(), tasks: vec![task(82)] }),
         ("filtered webhook", filtered_webhook(ledger.now())),
+        ("register restricted", restricted_worker(ledger.now())),
+        ("change tenant", changed_tenant(ledger.now())),
     ] {
         text += &line_of(&mut ledger, name, command);
     }

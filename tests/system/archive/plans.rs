@@ -126,15 +126,25 @@ async fn retention_finds_what_is_old_by_an_index() {
     mark(&server, "retention begins");
     let now = UnixMillis(1_750_000_000_000 + 10_000);
     store
-        .enforce_retention(&RetentionRules { completed: aged, ..Default::default() }, now, 1_000)
+        .enforce_retention(
+            &RetentionRules { completed: aged, ..Default::default() },
+            &[],
+            now,
+            1_000,
+        )
         .await
         .unwrap();
     store
-        .enforce_retention(&RetentionRules { failed: counted, ..Default::default() }, now, 1_000)
+        .enforce_retention(
+            &RetentionRules { failed: counted, ..Default::default() },
+            &[],
+            now,
+            1_000,
+        )
         .await
         .unwrap();
     let plans = plans_since(&server, "retention begins");
-    assert!(plans.matches("using tasks_by_finish on tasks").count() >= 2, "{plans}");
+    assert!(plans.matches("using tasks_by_tenant_and_finish on tasks").count() >= 2, "{plans}");
     assert!(!plans.contains("Seq Scan on tasks"), "{plans}");
     assert!(!plans.contains("Seq Scan on attempts"), "{plans}");
 }

@@ -5,8 +5,9 @@ use std::sync::LazyLock;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use zkpnet_archive::{
     ArchiveCounts, ArchiveError, ArchiveSettings, ArchiveStore, RetentionRule, RetentionRules,
+    TenantRetention,
 };
-use zkpnet_ledger::{Task, TaskStatus, Term, UnixMillis};
+use zkpnet_ledger::{Task, TaskStatus, TenantId, Term, UnixMillis};
 
 /// The current time of the test. All clocks agree, unless a test says otherwise.
 static NOW: LazyLock<UnixMillis> = LazyLock::new(|| {
@@ -16,7 +17,7 @@ static NOW: LazyLock<UnixMillis> = LazyLock::new(|| {
 
 /// Enforces the rules as a leader with a correct clock does.
 async fn enforce(store: &ArchiveStore, rules: &RetentionRules) -> u64 {
-    store.enforce_retention(rules, *NOW, ArchiveStore::RETENTION_ROWS_MAX).await.unwrap()
+    store.enforce_retention(rules, &[], *NOW, ArchiveStore::RETENTION_ROWS_MAX).await.unwrap()
 }
 
 /// `count` tasks of this status, numbered from `first`. They ended one second apart, the last one
@@ -95,7 +96,7 @@ async fn a_clock_that_is_ahead_removes_nothing_before_its_time() {
     store.write_batch(&claim, 5, &items(5, &[old])).await.unwrap();
     let rules = RetentionRules { completed: aged(year.as_secs()), ..RetentionRules::default() };
     for ahead in [NOW.0 + year.as_millis() as u64, u64::MAX] {
-        let removed = store.enforce_retention(&rules, UnixMillis(ahead), 1_000).await.unwrap();
+        let removed = store.enforce_retention(&rules, &[], UnixMillis(ahead), 1_000).await.unwrap();
         assert_eq!(
             removed,
             u64::from(ahead != u64::MAX),
@@ -105,7 +106,7 @@ async fn a_clock_that_is_ahead_removes_nothing_before_its_time() {
     let behind = UnixMillis(NOW.0 - year.as_millis() as u64);
     let rules = RetentionRules { completed: aged(60), ..RetentionRules::default() };
     assert_eq!(
-        store.enforce_retention(&rules, behind, 1_000).await.unwrap(),
+        store.enforce_retention(&rules, &[], behind, 1_000).await.unwrap(),
         0,
         "a server's clock that is ahead removes nothing either"
     );
@@ -127,10 +128,10 @@ async fn a_call_removes_no_more_than_it_may_and_says_when_that_was_too_much() {
          CREATE TRIGGER slow BEFORE DELETE ON tasks FOR EACH ROW EXECUTE FUNCTION slow()",
     );
     let rules = RetentionRules { failed: counted(10), ..RetentionRules::default() };
-    let all = store.enforce_retention(&rules, *NOW, 1_000).await;
+    let all = store.enforce_retention(&rules, &[], *NOW, 1_000).await;
     assert!(matches!(all, Err(ArchiveError::TooSlow { .. })), "{all:?}");
     assert_eq!(store.counts().await.unwrap().failed, 40, "all or nothing");
-    assert_eq!(store.enforce_retention(&rules, *NOW, 5).await.unwrap(), 5);
+    assert_eq!(store.enforce_retention(&rules, &[], *NOW, 5).await.unwrap(), 5);
     assert_eq!(store.counts().await.unwrap().failed, 35);
 }
 
@@ -162,4 +163,45 @@ async fn without_rules_everything_is_kept() {
     store.write_batch(&claim, 0, &items(0, &tasks(1, 5, TaskStatus::Completed))).await.unwrap();
     assert_eq!(enforce(&store, &RetentionRules::default()).await, 0);
     assert_eq!(store.counts().await.unwrap().completed, 5);
+}
+
+/// An archive with so many completed tasks of the tenants 0, 1 and so on.
+async fn with_tenants(counts: &[u64]) -> (Database, ArchiveStore) {
+    let (database, store) = Database::migrated().await;
+    let claim = store.claim("cluster", Term(1), "coordinator-1").await.unwrap();
+    let of_tenant = |(number, count): (u64, &u64)| {
+        let own = tasks(1 + number * 1_000, *count, TaskStatus::Completed).into_iter();
+        own.map(move |task| Task { tenant: TenantId(number), ..task })
+    };
+    let all: Vec<Task> = (0..).zip(counts).flat_map(of_tenant).collect();
+    store.write_batch(&claim, 0, &items(0, &all)).await.unwrap();
+    (database, store)
+}
+
+const BY_TENANT: &str = "SELECT string_agg(kept, ',') FROM (SELECT count(*) || ' from ' || \
+    min(sequence) AS kept FROM tasks GROUP BY tenant ORDER BY tenant) AS counted";
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn a_busy_tenant_pushes_out_only_its_own_history() {
+    let (database, store) = with_tenants(&[133, 900]).await;
+    database.sql("UPDATE tasks SET finished_ms = finished_ms - 9000000 WHERE tenant = 0");
+    let rules = RetentionRules { completed: counted(500), ..RetentionRules::default() };
+    assert_eq!(enforce(&store, &rules).await, 533);
+    assert_eq!(database.sql(BY_TENANT), "133 from 1,367 from 1534");
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn a_tenants_own_age_holds_for_its_tasks_and_not_for_an_earlier_owner_of_its_number() {
+    let (database, store) = with_tenants(&[20; 4]).await;
+    let own = |tenant, since, seconds| TenantRetention {
+        tenant: TenantId(tenant),
+        since: UnixMillis(since),
+        age: Duration::from_secs(seconds),
+    };
+    let own = [own(1, 0, 4), own(2, 0, 60), own(3, NOW.0 - 6_000, 4)];
+    let rules = RetentionRules { completed: aged(9), ..RetentionRules::default() };
+    store.enforce_retention(&rules, &own, *NOW, 1_000).await.unwrap();
+    assert_eq!(database.sql(BY_TENANT), "10 from 11,5 from 1016,20 from 2001,8 from 3011");
 }

@@ -83,6 +83,23 @@ fn the_values_reach_the_settings_and_each_pool_has_its_own() {
 
 #[test]
 #[ignore = "needs Helm and Python"]
+fn a_restricted_pool_follows_only_its_tenants_work_and_takes_none_from_the_shared_pool() {
+    let pools = "--set=pools.shop.dedicatedTo.shop=3,pools.shop.circuitMemoryGiB=2,\
+                 pools.pay.settings.worker.circuits=pay,pools.pay.circuitMemoryGiB=4";
+    let all = objects(&[pools, "--set=autoscaling.kind=hpa,workers.minReplicas=1"]);
+    let metric = |pool: &str| {
+        &all[format!("HorizontalPodAutoscaler/{pool}")]["spec"]["metrics"][0]["external"]["metric"]
+    };
+    assert_eq!(*metric("worker"), json!({"name": "zkpnet_work_cpu_seconds"}));
+    assert_eq!(metric("worker-shop")["name"], "zkpnet_dedicated_work_cpu_seconds");
+    assert_eq!(metric("worker-shop")["selector"]["matchExpressions"][0]["values"], json!(["3"]));
+    assert_eq!(settings(&all, "Deployment", "worker-shop").worker.tenants[0].as_str(), "shop");
+    assert!(metric("worker-pay").is_null());
+    assert_eq!(all["Deployment/worker-pay"]["spec"]["replicas"], 2);
+}
+
+#[test]
+#[ignore = "needs Helm and Python"]
 fn the_objects_fit_shared_namespaces_openshift_istio_argo_cd_and_traefik() {
     let all = objects(&[ALL]);
     let set = &all["StatefulSet/coordinator"]["spec"];

@@ -36,6 +36,20 @@ pub struct WorkRequest {
     /// among them. Empty: every name counts.
     #[prost(bytes = "vec", repeated, tag = "10")]
     pub held_digests: ::prost::alloc::vec::Vec<::prost::alloc::vec::Vec<u8>>,
+    /// A restricted worker has its name here and leaves `worker` empty, so that coordinators of
+    /// earlier versions refuse it.
+    #[prost(message, optional, tag = "21")]
+    pub restricted: ::core::option::Option<Restricted>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Restricted {
+    #[prost(string, tag = "1")]
+    pub worker: ::prost::alloc::string::String,
+    /// Its settings `worker.tenants` and `worker.circuits`.
+    #[prost(string, repeated, tag = "2")]
+    pub tenants: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    #[prost(string, repeated, tag = "3")]
+    pub circuits: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct HeldLeases {
@@ -112,6 +126,9 @@ pub struct Assignment {
     /// others returns the lease. Empty: not known.
     #[prost(bytes = "vec", tag = "10")]
     pub constraints: ::prost::alloc::vec::Vec<u8>,
+    /// The name of the task's tenant. Only a restricted worker gets it.
+    #[prost(string, tag = "21")]
+    pub tenant: ::prost::alloc::string::String,
     /// Secret: must not be logged, and must be wiped after use.
     #[prost(oneof = "assignment::Input", tags = "4, 6")]
     pub input: ::core::option::Option<assignment::Input>,
@@ -416,6 +433,9 @@ pub struct PrepareReply {
     /// Where the next piece must begin.
     #[prost(uint64, tag = "2")]
     pub received: u64,
+    /// As in Assignment, for the job's circuit.
+    #[prost(string, tag = "13")]
+    pub tenant: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct FetchKeyRequest {

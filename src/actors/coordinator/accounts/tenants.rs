@@ -1,9 +1,12 @@
-//! Creates and deletes tenants, and changes their quotas.
+//! Creates and deletes tenants, and changes their quotas and settings.
 
 use super::{Accounts, propose};
 use crate::coordinator::request_error::RequestError;
 use crate::coordinator::tasks::TaskError;
-use zkpnet_ledger::{Command, Ledger, Quota, Rejection, Reply, Tenant, TenantId, TenantName};
+use zkpnet_ledger::{
+    Command, Ledger, Quota, Rejection, Reply, SettingsChange, Tenant, TenantId, TenantName,
+    TenantSettings,
+};
 
 impl Accounts<'_> {
     /// The tenant with this name. Without a name, that of the caller.
@@ -28,16 +31,63 @@ impl Accounts<'_> {
         &self,
         name: TenantName,
         quota: Quota,
+        change: SettingsChange,
     ) -> Result<TenantId, RequestError> {
-        match propose(self.raft, Command::AddTenant { name, quota, at: self.raft.now() }).await? {
-            Reply::TenantAdded(tenant) => Ok(tenant),
-            _ => Err(TaskError::Internal("the ledger returned no tenant".into()).into()),
-        }
+        self.check_change(change, TenantSettings::default()).await?;
+        let add = Command::AddTenant { name, quota, at: self.raft.now() };
+        let Reply::TenantAdded(tenant) = propose(self.raft, add).await? else {
+            return Err(TaskError::Internal("the ledger returned no tenant".into()).into());
+        };
+        // The tenant has no API key yet, so no task comes before its settings.
+        self.propose_change(tenant, change).await.map(|()| tenant)
     }
 
-    pub async fn set_quota(&self, name: &str, quota: Quota) -> Result<TenantId, RequestError> {
+    /// Without a `quota`, the present one stays.
+    pub async fn change_tenant(
+        &self,
+        name: &str,
+        quota: Option<Quota>,
+        change: SettingsChange,
+    ) -> Result<TenantId, RequestError> {
         let tenant = self.tenant_named(Some(name)).await?.id;
-        propose(self.raft, Command::SetQuota { tenant, quota }).await.map(|_| tenant)
+        self.check_change(change, self.raft.with_ledger(|ledger| ledger.settings_of(tenant)))
+            .await?;
+        self.propose_change(tenant, change).await?;
+        if let Some(quota) = quota {
+            propose(self.raft, Command::SetQuota { tenant, quota }).await?;
+        }
+        Ok(tenant)
+    }
+
+    async fn check_change(
+        &self,
+        change: SettingsChange,
+        old: TenantSettings,
+    ) -> Result<(), RequestError> {
+        if change != SettingsChange::default() && !self.raft.is_upgraded().await {
+            let reason = "not all coordinators run a version that has these settings of tenants";
+            return Err(TaskError::Unavailable(reason.to_owned()).into());
+        }
+        let own = change.applied_to(old).retention;
+        let policy = self.raft.with_ledger(|ledger| ledger.policy().clone());
+        let min_ms = own.min_ms.unwrap_or(policy.retention_min_ms);
+        if own != old.retention && own.age_ms.unwrap_or(policy.retention_age_ms) < min_ms {
+            let reason = format!("must be at least the minimum of {} seconds", min_ms / 1_000);
+            return Err(RequestError::invalid("retention_seconds", reason));
+        }
+        Ok(())
+    }
+
+    async fn propose_change(
+        &self,
+        tenant: TenantId,
+        change: SettingsChange,
+    ) -> Result<(), RequestError> {
+        if change != SettingsChange::default() {
+            let at = self.raft.now();
+            propose(self.raft, Command::ChangeTenant { tenant, change, at }).await?;
+        }
+        Ok(())
     }
 
     pub async fn delete_tenant(

@@ -6,9 +6,10 @@
 //! connection, interval and error. Batches neither wait for it nor shrink when it fails.
 
 use super::{ArchiveParts, Parts};
+use crate::coordinator::raft_node::Consistency;
 use std::time::{Duration, Instant};
-use zkpnet_archive::{ArchiveError, ArchiveStore, CoordinatorRow};
-use zkpnet_ledger::Term;
+use zkpnet_archive::{ArchiveError, ArchiveStore, CoordinatorRow, TenantRetention};
+use zkpnet_ledger::{Ledger, SettingsRecord, Term};
 use zkpnet_raft::MemberRole;
 
 /// How often the upkeep runs.
@@ -100,8 +101,11 @@ impl Parts {
             }
             None => Ok(()),
         };
-        let removed =
-            archive.store.enforce_retention(&archive.retention, self.raft.now(), rows_max).await?;
+        // A new leader's copy of the ledger may lack a longer retention that was just set.
+        let current = self.raft.query(own_retentions, Consistency::Linearizable).await;
+        let Ok(own) = current else { return recorded.map(|()| 0) };
+        let (rules, now) = (&archive.retention, self.raft.now());
+        let removed = archive.store.enforce_retention(rules, &own.value, now, rows_max).await?;
         if removed > 0 {
             tracing::info!(removed, "deleted old tasks from the archive");
         }
@@ -128,6 +132,14 @@ impl Parts {
         });
         rows.collect()
     }
+}
+
+fn own_retentions(ledger: &Ledger) -> Vec<TenantRetention> {
+    let own = |record: &SettingsRecord| {
+        let age = Duration::from_millis(record.settings.archive_age_ms?);
+        Some(TenantRetention { tenant: record.tenant, since: record.created_at, age })
+    };
+    ledger.all_settings().filter_map(own).collect()
 }
 
 #[cfg(test)]

@@ -399,9 +399,12 @@ impl CircuitService {
     /// stop the open tasks of the present one.
     pub(super) fn require_worker_for(&self, new: &UserCircuit) -> Result<(), CircuitError> {
         let (id, memory_max) = (&new.id, self.raft.fleet().worker_memory_max);
-        let is_served =
-            self.raft.with_ledger(|ledger| ledger.missing_worker(id, memory_max).is_none());
-        if is_served && memory_max.is_some_and(|most| most < new.memory_bytes) {
+        let lacks_memory = self.raft.with_ledger(|ledger| {
+            let needs = ledger.needs_of(id);
+            let largest = ledger.largest_for(id, needs, memory_max);
+            largest.is_some_and(|most| (needs.memory_bytes..new.memory_bytes).contains(&most))
+        });
+        if lacks_memory {
             return Err(CircuitError::Conflict(format!(
                 "no worker has the {} MiB of memory for the new version of {}; start one, or use \
                  another tag",

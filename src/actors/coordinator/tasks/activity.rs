@@ -2,7 +2,7 @@
 
 use super::{TaskError, TasksHandle};
 use std::time::Duration;
-use zkpnet_ledger::{Ledger, Queue, Task, Tenant, TenantId, UnixMillis, Usage};
+use zkpnet_ledger::{Ledger, Queue, Task, Tenant, TenantId, TenantSettings, UnixMillis, Usage};
 
 /// About how many ended tasks are read. If there are more, the period is shorter.
 const ENDED_MAX: usize = 50_000;
@@ -24,6 +24,7 @@ pub struct Activity<T> {
 
 pub struct TenantActivity {
     pub tenant: Tenant,
+    pub settings: TenantSettings,
     pub usage: Usage,
 }
 
@@ -61,7 +62,11 @@ impl TasksHandle {
             tokio::task::yield_now().await;
         }
         self.read(|ledger| {
-            let part = |tenant: Tenant| TenantActivity { usage: ledger.usage(tenant.id), tenant };
+            let part = |tenant: Tenant| TenantActivity {
+                settings: ledger.settings_of(tenant.id),
+                usage: ledger.usage(tenant.id),
+                tenant,
+            };
             let parts: Vec<_> = tenants_in(ledger, tenant).into_iter().map(part).collect();
             let total = |of: fn(&Usage) -> u64| parts.iter().map(|part| of(&part.usage)).sum();
             let queues_of =

@@ -65,7 +65,7 @@ pub struct Pauses {
     pub is_slow: bool,
     /// Whether tasks wait that only paused workers can prove.
     pub stalls_tasks: bool,
-    /// The leases that the other active workers can still take.
+    /// The leases that the other active workers without a restriction can still take.
     pub usable_leases: u64,
 }
 
@@ -222,7 +222,9 @@ impl Reported {
                 pauses.workers += 1;
             } else {
                 let held = ledger.leases_of(&worker.id);
-                pauses.usable_leases += u64::from(worker.capacity).saturating_sub(held);
+                if ledger.restriction_of(&worker.id).is_none() {
+                    pauses.usable_leases += u64::from(worker.capacity).saturating_sub(held);
+                }
                 pauses.partly += u64::from(of_circuit.is_some());
             }
             match self.pause_of(worker).or(of_circuit) {

@@ -212,9 +212,10 @@ impl Demand {
     ) -> Vec<(WaitingFor, u64)> {
         let recent = now.0.saturating_sub(self.wait_ms);
         let missing = |task| ledger.missing_worker_for(task, memory_max);
-        let may_start = ledger.is_fleet_off(UnixMillis(recent))
-            && ledger.waiting_groups().all(|(task, _)| self.unserved_since(task) > recent);
-        let waiting = ledger.waiting_groups().filter(|_| !may_start);
+        let is_off = |task: &Task| ledger.is_fleet_off(task, UnixMillis(recent));
+        let mut off = ledger.waiting_groups().filter(|(task, _)| is_off(task));
+        let may_start = off.all(|(task, _)| self.unserved_since(task) > recent);
+        let waiting = ledger.waiting_groups().filter(|(task, _)| !(may_start && is_off(task)));
         let mut all: Vec<_> =
             waiting.filter_map(|(task, tasks)| Some((missing(task)?, tasks))).collect();
         for worker in self.overdue(now).filter_map(|(_, task)| missing(task)) {

@@ -22,6 +22,7 @@ mod read;
 mod reducer;
 mod refusals;
 mod replay;
+mod restrictions;
 mod results;
 mod retry;
 mod room;
@@ -62,6 +63,8 @@ use read::Waiters;
 pub use read::{Explanation, read_error};
 use reducer::Reducer;
 pub(crate) use refusals::{BatchError, CircuitReplaced, Stored};
+pub use restrictions::RestrictionView;
+use restrictions::restriction_view;
 pub use results::GetResults;
 pub use retry::Retry;
 use stalls::Watch;
@@ -359,6 +362,7 @@ impl TasksHandle {
                 let is_this = |paused: &PausedWorker| paused.worker == worker.id;
                 WorkerView {
                     worker: worker.clone(),
+                    restriction: restriction_view(ledger, worker),
                     held: ledger.leases_of(&worker.id),
                     paused: paused.iter().position(is_this).map(|place| paused.swap_remove(place)),
                     paused_circuits: circuits.extract_if(.., |(_, it)| is_this(it)).collect(),
@@ -724,6 +728,7 @@ pub struct CircuitView {
 #[derive(Clone, Debug)]
 pub struct WorkerView {
     pub worker: Worker,
+    pub restriction: Option<RestrictionView>,
     /// How many leases it holds.
     pub held: u64,
     /// Why and for how long the leader has paused the worker, if it has.

@@ -32,7 +32,9 @@ impl TasksHandle {
         // The worker that is free for the circuit may lack the task's witness program.
         let lease = match first.needs_program || is_too_short {
             true => None,
-            false => self.parts.scheduler.lease_for_submission(raft, id, &first.circuit),
+            false => {
+                self.parts.scheduler.lease_for_submission(raft, id, first.tenant, &first.circuit)
+            }
         };
         for new in &mut all {
             let input = staged.inputs.iter().find(|(task, _)| *task == new.id);

@@ -151,12 +151,13 @@ async fn order(
             Hints { points: ledger.points_for(record), shortcuts: shortcuts(ledger, circuit) };
         Some(Ok((
             record.circuit.clone(),
+            ledger.name_for(&record.lease()?.worker, record.tenant),
             circuit.proving_key,
             Some(circuit.constraint_digest),
             hints,
         )))
     };
-    let Some((circuit, proving_key, constraints, hints)) =
+    let Some((circuit, tenant, proving_key, constraints, hints)) =
         parts.raft.with_ledger(find).transpose()?
     else {
         return Ok(None);
@@ -180,6 +181,7 @@ async fn order(
         task,
         attempt,
         circuit,
+        tenant,
         proving_key,
         constraints,
         input,

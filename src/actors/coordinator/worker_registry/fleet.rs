@@ -455,11 +455,11 @@ impl<L: Clone> Fleet<L> {
         awaited.chain(self.members(now)).collect()
     }
 
-    /// The memory of the largest worker that takes tasks, or would without its pause. `None` if a
-    /// worker does not say how much it has.
-    pub(super) fn memory_max(&self) -> Option<u64> {
-        let workers = self.live.values().filter(|live| !live.is_draining);
-        workers.map(|live| live.process.memory_bytes).max().filter(|bytes| *bytes < u64::MAX)
+    /// The memory of the largest shared worker that takes tasks, or would without its pause. `None`
+    /// if one does not say how much it has.
+    pub(super) fn memory_max(&self, is_shared: impl Fn(&WorkerId) -> bool) -> Option<u64> {
+        let workers = self.live.iter().filter(|(id, live)| !live.is_draining && is_shared(id));
+        workers.map(|(_, live)| live.process.memory_bytes).max().filter(|bytes| *bytes < u64::MAX)
     }
 
     /// How many tasks the workers together prove at once. Paused ones prove none.

@@ -9,7 +9,7 @@ use std::time::Duration;
 use zkpnet_base::telemetry::trace::TraceContext;
 use zkpnet_ledger::{
     Attempt, CircuitId, Digest, Effort, FailureCause, FleetMember, Incarnation, Placement,
-    Rejection, TaskId, WorkerId,
+    Rejection, Restriction, TaskId, TenantName, WorkerId,
 };
 use zkpnet_proof::circuit::Shortcuts;
 use zkpnet_proof::{CheckedProof, CircuitInput};
@@ -31,6 +31,7 @@ pub struct Register {
     pub memory_bytes: u64,
     /// The circuits it can prove.
     pub circuits: Vec<CircuitId>,
+    pub restriction: Option<Restriction>,
     pub version: Box<str>,
     /// The circuits whose key it has in memory.
     pub held_keys: BTreeSet<CircuitId>,
@@ -83,6 +84,8 @@ pub struct Assignment {
     pub task: TaskId,
     pub attempt: Attempt,
     pub circuit: CircuitId,
+    /// The task's tenant, for a restricted worker.
+    pub tenant: Option<TenantName>,
     pub proving_key: Digest,
     /// The digest of the constraints that the key was made for. A leader of d6365a7f sends none.
     pub constraints: Option<Digest>,

@@ -5,6 +5,7 @@
 //! [`fleet::Fleet`] decides what follows from workers' messages and from the time. The actor
 //! carries that out. It also turns reports into commands, and the ledger decides on them.
 
+mod access;
 mod departures;
 mod dispatch;
 mod failures;
@@ -14,6 +15,8 @@ mod pauses;
 mod results;
 mod workload;
 
+pub use access::Asker;
+pub(crate) use access::is_built_in;
 pub use messages::{
     Assignment, Dispatch, Drain, GetFleet, Heartbeat, Hints, Idle, IdleTimes, LeaseName,
     LeaseTimes, News, Notice, Order, OrderSink, Register, Registered, Report, WorkerError,
@@ -43,8 +46,8 @@ pub use workload::PROOFS_PER_SUM;
 use workload::Workload;
 use zkpnet_base::telemetry::Source;
 use zkpnet_ledger::{
-    Command, Event, FleetMember, Incarnation, Ledger, Placement, Rejection, TaskId, WorkerId,
-    WorkerState,
+    Command, Event, FleetMember, Incarnation, Ledger, Placement, Rejection, RestrictedWorker,
+    TaskId, UnixMillis, Worker, WorkerId, WorkerState,
 };
 use zkpnet_raft::{FleetFacts, ProposeError, ReachFacts, ReadError};
 use zkpnet_sealing::DataKey;
@@ -293,7 +296,7 @@ impl WorkerRegistry {
     }
 
     /// Publishes how many workers are silent. Also tells all members which workers are paused, and
-    /// how much memory the largest worker has.
+    /// how much memory the largest shared worker has.
     fn publish(&self) {
         let now = Instant::now();
         let count = self.fleet.suspects(now);
@@ -304,7 +307,9 @@ impl WorkerRegistry {
             ..ReachFacts::default()
         };
         let mut facts = FleetFacts {
-            worker_memory_max: self.fleet.memory_max(),
+            worker_memory_max: self.parts.raft.with_ledger(|ledger| {
+                self.fleet.memory_max(|worker| ledger.restriction_of(worker).is_none())
+            }),
             slots: self.fleet.slots(now),
             ..FleetFacts::default()
         };
@@ -458,16 +463,16 @@ async fn register(raft: &RaftNodeHandle, request: &Register) -> Result<Incarnati
         Some((incarnation, _, _)) => Incarnation(incarnation.0.saturating_add(1)),
         None => Incarnation(1),
     };
-    let command = Command::RegisterWorker {
-        worker: request.worker.clone(),
-        incarnation,
-        session: request.session,
-        capacity: request.capacity,
-        circuits: request.circuits.clone(),
-        version: request.version.clone(),
-        at: raft.now(),
-    };
-    match propose(raft, command).await {
+    if request.restriction.is_some() && !raft.is_upgraded().await {
+        let reason = "not all coordinators run a version that restricts workers";
+        return Err(match raft.status() {
+            status if status.is_leading() => WorkerError::TryAgain(reason.into()),
+            status => WorkerError::NotLeader {
+                leader_address: status.leader.map(|leader| leader.address),
+            },
+        });
+    }
+    match propose(raft, registration(request, incarnation, raft.now())).await {
         // Another registration came in between, so the worker must retry.
         Err(WorkerError::Refused(Rejection::StaleIncarnation(_))) => {
             Err(WorkerError::TryAgain("another process registers under this name".into()))
@@ -475,6 +480,36 @@ async fn register(raft: &RaftNodeHandle, request: &Register) -> Result<Incarnati
         Err(error) => Err(error),
         Ok(()) => Ok(incarnation),
     }
+}
+
+fn registration(request: &Register, incarnation: Incarnation, at: UnixMillis) -> Command {
+    let Register { session, capacity, memory_bytes, .. } = *request;
+    let worker = request.worker.clone();
+    let circuits = request.circuits.clone();
+    let version = request.version.clone();
+    let Some(restriction) = request.restriction.clone() else {
+        return Command::RegisterWorker {
+            worker,
+            incarnation,
+            session,
+            capacity,
+            circuits,
+            version,
+            at,
+        };
+    };
+    let worker = Worker {
+        id: worker,
+        incarnation,
+        session,
+        capacity,
+        circuits,
+        version,
+        state: WorkerState::Active,
+        registered_at: at,
+        lost_at: None,
+    };
+    Command::RegisterRestricted(Box::new(RestrictedWorker { worker, restriction, memory_bytes }))
 }
 
 async fn propose(raft: &RaftNodeHandle, command: Command) -> Result<(), WorkerError> {

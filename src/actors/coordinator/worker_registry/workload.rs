@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use zkpnet_base::telemetry::{Page, Source, table};
 use zkpnet_circom::Curve;
-use zkpnet_ledger::{Circuit, CircuitId, Ledger, TaskId, TaskStatus, UnixMillis};
+use zkpnet_ledger::{Circuit, CircuitId, Ledger, TaskId, TaskStatus, UnixMillis, Work};
 use zkpnet_proof::{AnyVerifyingKey, catalog};
 
 /// How many proofs a public sum of times covers at least, where API keys are required.
@@ -152,21 +152,28 @@ impl Source for Workload {
         let since = UnixMillis(self.raft.now().0.saturating_sub(FINISHED_SECONDS * 1_000));
         let all = self.raft.with_ledger(|it| it.work(since, &|circuit| self.cpu_ms(it, circuit)));
         let mut classes = [[0.0; 3]; MEMORY_CLASSES_GIB.len()];
-        for (bytes, work) in all {
+        for (bytes, work) in all.shared {
             let class = MEMORY_CLASSES_GIB.partition_point(|gib| gib << 30 < bytes);
-            let [waiting, running, finished] =
-                &mut classes[class.min(MEMORY_CLASSES_GIB.len() - 1)];
-            *waiting += work.waiting_ms as f64;
-            *running += work.running_ms as f64;
-            // Kubernetes counts in thousandths.
-            *finished += work.finished_ms.div_ceil(FINISHED_SECONDS) as f64;
+            let sums = &mut classes[class.min(MEMORY_CLASSES_GIB.len() - 1)];
+            sums.iter_mut().zip(by_state_ms(work)).for_each(|(sum, ms)| *sum += ms);
         }
-        let series = MEMORY_CLASSES_GIB.iter().zip(classes).flat_map(|(gib, of_class)| {
-            let by_state = ["waiting", "running", "finished"].into_iter().zip(of_class);
-            by_state.map(move |(state, ms)| ([state.to_owned(), gib.to_string()], ms / 1e3))
-        });
-        page.by_labels(&table::WORK, series);
+        let shared = MEMORY_CLASSES_GIB.into_iter().zip(classes);
+        page.by_labels(&table::WORK, shared.flat_map(|(gib, ms)| series(gib, ms)));
+        let dedicated = all.dedicated.into_iter();
+        let dedicated = dedicated.flat_map(|(tenant, work)| series(tenant.0, by_state_ms(work)));
+        page.by_labels(&table::DEDICATED_WORK, dedicated);
     }
+}
+
+fn by_state_ms(work: Work) -> [f64; 3] {
+    // Kubernetes counts in thousandths.
+    let finished_ms = work.finished_ms.div_ceil(FINISHED_SECONDS);
+    [work.waiting_ms, work.running_ms, finished_ms].map(|ms| ms as f64)
+}
+
+fn series(label: u64, by_state_ms: [f64; 3]) -> impl Iterator<Item = ([String; 2], f64)> {
+    let by_state = ["waiting", "running", "finished"].into_iter().zip(by_state_ms);
+    by_state.map(move |(state, ms)| ([state.to_owned(), label.to_string()], ms / 1e3))
 }
 
 #[cfg(test)]

@@ -1,9 +1,9 @@
 //! The programs that the operator has installed, and the circuits that they are bound to.
 
 use super::CurrentCircuit;
+use crate::coordinator::worker_registry::is_built_in;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use zkpnet_builtin::built_in::BuiltIn;
 use zkpnet_ledger::{CircuitId, Digest, TenantId, TenantName};
 use zkpnet_programs::Program;
 use zkpnet_proof::circom::Programs;
@@ -42,9 +42,7 @@ impl Installed {
     /// circuit has no programs this time.
     pub(super) fn programs_for(&self, circuit: &CircuitId, def: &CircuitDef) -> Programs<'_> {
         let (digest, mut programs) = (def.constraints.unwrap_or(def.key), Programs::default());
-        // All tenants share the built-in circuits, although the operators' tenant owns them.
-        let is_shared =
-            !circuit.conventions().has_files || BuiltIn::find_tagged(circuit.as_str()).is_some();
+        let is_shared = is_built_in(circuit);
         let fitting = self.bindings.iter().filter(|it| it.digest == digest && !is_shared);
         for binding in fitting.filter(|binding| self.owns(&binding.tenant, circuit)) {
             programs.witness = programs.witness.or(binding.witness.as_ref());
@@ -54,7 +52,7 @@ impl Installed {
     }
 
     fn owns(&self, tenant: &TenantName, circuit: &CircuitId) -> bool {
-        let is_default = tenant.as_str() == "default";
+        let is_default = tenant.as_str() == TenantId::DEFAULT_NAME;
         if is_default || circuit.tenant() == TenantId::DEFAULT {
             return is_default && circuit.tenant() == TenantId::DEFAULT;
         }

@@ -27,7 +27,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::sync::{Semaphore, watch};
 use zkpnet_base::common::Pause;
-use zkpnet_ledger::{CircuitId, Incarnation, Rejection, WorkerId};
+use zkpnet_ledger::{CircuitId, Incarnation, Rejection, Restriction, WorkerId};
 
 /// The pause before a retry. An election takes a few seconds, and the worker should find the new
 /// leader soon after it.
@@ -45,6 +45,7 @@ pub struct WorkerProfile {
     pub memory_bytes: u64,
     /// The circuits it can prove.
     pub circuits: Vec<CircuitId>,
+    pub restriction: Option<Restriction>,
 }
 
 #[derive(Clone)]
@@ -215,6 +216,7 @@ impl Session {
                     slots: u32::try_from(pool.slots()).unwrap_or(u32::MAX),
                     memory_bytes: profile.memory_bytes,
                     circuits: profile.circuits.clone(),
+                    restriction: profile.restriction.clone(),
                     version: env!("CARGO_PKG_VERSION").into(),
                     held_keys: pool.held_keys(),
                     holds: held.leases(),
@@ -319,7 +321,11 @@ impl Session {
         let proof_job = self.proof_job(lease);
         let received = Instant::now();
         let held_max = (self.profile.capacity as usize).saturating_mul(HELD_PER_CAPACITY);
-        if self.departure.has_begun() || self.held.count() > held_max {
+        let is_foreign = !self.profile.accepts(assignment.tenant.as_ref(), &assignment.circuit);
+        if is_foreign {
+            tracing::error!(task = %lease.0, "returns a task that its restriction does not allow");
+        }
+        if is_foreign || self.departure.has_begun() || self.held.count() > held_max {
             // The lease counts as held until it is returned, so the drain waits for it.
             actix_rt::spawn(proof_job.give_back());
         } else {

@@ -86,7 +86,7 @@ pub(super) struct CapacityDocument {
     used: u64,
     /// `total` minus `used`.
     available: u64,
-    /// Leases that can be granted now: `available` without those of paused workers.
+    /// Leases that can be granted now: `available` without paused and restricted workers.
     usable: u64,
 }
 

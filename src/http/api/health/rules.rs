@@ -127,6 +127,11 @@ fn unserved(view: &HealthView) -> Vec<Finding> {
         }
     }
     let mut findings: Vec<_> = lacking.iter().filter_map(|group| lack(group)).collect();
+    // Even a built-in circuit's name would say something about one tenant here.
+    if view.unserved.iter().any(|(missing, _)| matches!(missing, WaitingFor::DedicatedWorker(_))) {
+        let detail = "a tenant with dedicated workers has tasks that none of them can prove";
+        findings.push(Finding::fault("no_worker", detail));
+    }
     findings.dedup();
     findings
 }

@@ -288,6 +288,10 @@ pub(crate) fn waiting_for_text(reason: &WaitingFor) -> String {
             "a worker with a witness program for circuit {}, which has no .wasm",
             circuit.name()
         ),
+        WaitingFor::DedicatedWorker(circuit) => format!(
+            "a worker that is dedicated to this tenant and proves circuit {}; none is active",
+            circuit.name()
+        ),
         WaitingFor::Backoff { until } => {
             format!("the next attempt, not before {}", rfc3339(*until))
         }

@@ -19,6 +19,7 @@ fn waiting_document(waiting_for: &WaitingFor, tasks_ahead: Option<u64>) -> Waiti
         WaitingFor::WorkerForCircuit(_) => "worker",
         WaitingFor::WorkerWithMemory { .. } => "worker_memory",
         WaitingFor::WorkerWithProgram(_) => "worker_program",
+        WaitingFor::DedicatedWorker(_) => "worker_dedicated",
         WaitingFor::Backoff { .. } => "backoff",
         WaitingFor::Quota { .. } => "quota",
         WaitingFor::FreeWorker if tasks_ahead == Some(0) => "free_worker",

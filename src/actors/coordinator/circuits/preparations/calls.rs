@@ -6,7 +6,7 @@ use crate::coordinator::raft_node::leading_term;
 use std::collections::BTreeMap;
 use zkpnet_ledger::{
     BlobId, Digest, Ledger, Preparation, PreparationCommand, PreparationJob, PreparationState,
-    TenantId, WorkerId, WorkerState,
+    TenantId, TenantName, WorkerId, WorkerState,
 };
 use zkpnet_proof::circom::POINTS_HEAD;
 use zkpnet_store::{FileError, Progress};
@@ -38,6 +38,8 @@ pub struct PreparationReply {
     pub job: Option<PreparationJob>,
     /// Where the next piece must begin.
     pub received: u64,
+    /// The owner of the job's circuit, for a restricted worker.
+    pub tenant: Option<TenantName>,
 }
 
 impl CircuitService {
@@ -52,8 +54,8 @@ impl CircuitService {
         let is_own = |it: &&Preparation| it.holder() == Some((&worker, session));
         let held = self.raft.with_ledger(|ledger| ledger.preparations().find(is_own).cloned());
         let Some(Preparation { job, bytes: total, .. }) = held else {
-            let job = self.begin_attempt(worker, session, memory_bytes).await;
-            return Ok(PreparationReply { job, received: 0 });
+            let job = self.begin_attempt(worker.clone(), session, memory_bytes).await;
+            return Ok(self.reply_to(&worker, job, 0));
         };
         let mut received = 0;
         match news.filter(|(of, _)| *of == job).map(|(_, news)| news) {
@@ -66,7 +68,17 @@ impl CircuitService {
                 received = self.receive_points(&job, digest, offset, total, bytes).await?;
             }
         }
-        Ok(PreparationReply { job: Some(job), received })
+        Ok(self.reply_to(&worker, Some(job), received))
+    }
+
+    fn reply_to(
+        &self,
+        worker: &WorkerId,
+        job: Option<PreparationJob>,
+        received: u64,
+    ) -> PreparationReply {
+        let owner = |ledger: &Ledger| ledger.name_for(worker, job.as_ref()?.circuit.tenant());
+        PreparationReply { tenant: self.raft.with_ledger(owner), job, received }
     }
 
     async fn begin_attempt(
@@ -78,7 +90,7 @@ impl CircuitService {
         let job = self.raft.with_ledger(|ledger| {
             let known = ledger.worker(&worker)?;
             let is_active = known.session == session && known.state == WorkerState::Active;
-            is_active.then(|| next_job(ledger, memory_bytes))?
+            is_active.then(|| next_job(ledger, &worker, memory_bytes))?
         })?;
         let begin = PreparationCommand::Begin { job: job.clone(), worker: worker.clone(), session };
         // Another worker may have been quicker.
@@ -149,13 +161,15 @@ impl CircuitService {
 }
 
 /// The tenant with the fewest running preparations is next, and then the smallest key.
-fn next_job(ledger: &Ledger, memory_bytes: u64) -> Option<PreparationJob> {
+fn next_job(ledger: &Ledger, worker: &WorkerId, memory_bytes: u64) -> Option<PreparationJob> {
     let mut running = BTreeMap::<TenantId, usize>::new();
     for preparation in ledger.preparations().filter(|it| it.holder().is_some()) {
         *running.entry(preparation.job.circuit.tenant()).or_default() += 1;
     }
     let fits = |it: &&Preparation| {
-        it.state == PreparationState::Waiting && it.memory_bytes <= memory_bytes
+        it.state == PreparationState::Waiting
+            && it.memory_bytes <= memory_bytes
+            && ledger.may_prepare(worker, &it.job.circuit)
     };
     let place = |it: &&Preparation| (running.get(&it.job.circuit.tenant()).copied(), it.bytes);
     ledger.preparations().filter(fits).min_by_key(place).map(Preparation::next_job)

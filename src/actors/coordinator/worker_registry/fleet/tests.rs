@@ -468,7 +468,7 @@ fn a_worker_that_the_ledger_has_lost_must_register_again() {
 #[test]
 fn the_largest_memory_is_that_of_the_live_workers_that_take_tasks() {
     let mut world = World::with_worker();
-    let largest = |world: &World| world.fleet.memory_max();
+    let largest = |world: &World| world.fleet.memory_max(|_| true);
     assert_eq!(world.fleet.members(world.now)[0].memory_bytes, MEMORY);
     assert_eq!(largest(&world), Some(MEMORY));
     let mut add = |name: &str, memory_bytes| {
@@ -481,7 +481,7 @@ fn the_largest_memory_is_that_of_the_live_workers_that_take_tasks() {
             held_keys: Arc::default(),
         };
         world.fleet.registered(WorkerId::new(name).unwrap(), process, world.now);
-        world.fleet.memory_max()
+        world.fleet.memory_max(|_| true)
     };
     assert_eq!(add("larger", 2 * MEMORY), Some(2 * MEMORY));
     assert_eq!(add("unknown", u64::MAX), None);
