@@ -261,6 +261,11 @@ worker:
   # Maximum number of tasks that the worker holds, including those being proved. If not set: twice
   # `prover.slots`, so that the next task is ready when a proof is done.
   # capacity:
+  # The only tenants whose work the worker gets. If not set: all without dedicated workers.
+  # tenants:
+  # The only circuits that the worker proves, as `NAME`, `NAME:TAG` or `TENANT/NAME`.
+  # `docs/access.md` explains both restrictions.
+  # circuits:
   # Witness programs and provers on this machine, each for one circuit of one tenant. An entry has
   # `digest`, and `witness` or `prover` or both. It can have `tenant`, `environment`, `time_max` and
   # `memory_bytes_max`. `docs/programs.md` explains them.
@@ -305,7 +310,7 @@ database:
   # How long the database keeps cancelled tasks.
   retention_cancelled: 90d
   # Maximum number of tasks of each status in the database, unless one of the next settings
-  # overrides it. The oldest are deleted first.
+  # overrides it. The oldest tasks of the tenant with the most are deleted first.
   retention_count: 100000000
   # Maximum number of completed tasks in the database. If not set: `retention_count`.
   # retention_count_completed:
