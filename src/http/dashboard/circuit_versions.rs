@@ -1,10 +1,10 @@
 //! The history of a circuit, on its page.
 
 use super::words::{ago, sentence};
-use super::{Viewer, copy_button, value};
+use super::{Viewer, copy_button};
 use maud::{Markup, html};
 use zkpnet_actors::coordinator::circuits::{HistoryEntry, Obstacle};
-use zkpnet_ledger::{KeyRole, UnixMillis};
+use zkpnet_ledger::{Digest, KeyRole, UnixMillis};
 
 pub(super) fn section(
     name: &str,
@@ -14,7 +14,7 @@ pub(super) fn section(
 ) -> Markup {
     let previous = history.iter().find(|entry| entry.is_previous && entry.obstacle.is_none());
     html! {
-        section.listed #versions {
+        section #versions {
             .head { h2 { "History" } }
             table {
                 thead { tr {
@@ -36,6 +36,12 @@ pub(super) fn section(
     }
 }
 
+/// The whole digest appears under the pointer.
+fn short(digest: Digest) -> Markup {
+    let whole = digest.to_string();
+    html! { code title=(whole) { (whole.get(..16).unwrap_or_default()) "…" } }
+}
+
 fn row(entry: &HistoryEntry, now: UnixMillis) -> Markup {
     html! {
         tr {
@@ -44,7 +50,7 @@ fn row(entry: &HistoryEntry, now: UnixMillis) -> Markup {
                 @if let Some(since) = entry.since { (ago(now, since)) }
                 @else { span.quiet { "before the upgrade" } }
             }
-            td.wide { @if let Some(key) = &entry.key { (value(&key.verifying_key.to_string())) } }
+            td.wide { @if let Some(key) = &entry.key { (short(key.verifying_key)) } }
             td { (entry.key.as_ref().map_or("no key yet", |key| &key.origin)) }
             td {
                 @match entry.obstacle {

@@ -62,6 +62,18 @@ fn a_replacement_names_both_keys_and_one_command_undoes_it() {
         assert_eq!(client.post(ROLLBACK, &[], &body).unwrap().status, status, "{body}");
     }
     assert_eq!(states(client), ["current", "kept"]);
+    assert_audited_once(client, &second, &first);
+}
+
+/// The latest entry of the audit record has the change, and its repetition has left none.
+fn assert_audited_once(client: &Client, from: &Value, to: &Value) {
+    let entries = client.get("/api/v1/audit").unwrap().body["entries"].take();
+    assert!(entries[0]["request_id"].is_string(), "{entries}");
+    for field in ["version", "verifying_key"] {
+        let change = json!({"field": field, "from": from[field], "to": to[field]});
+        let has_it = |entry: &Value| entry["changes"].as_array().unwrap().contains(&change);
+        assert!(has_it(&entries[0]) && !has_it(&entries[1]), "{entries}");
+    }
 }
 
 #[test]
