@@ -68,7 +68,7 @@ pub(super) async fn main(
         (times::throughput(&history))
         section #circuits {
             .head { h2 { "Times by circuit" } a href="/circuits" { "All circuits" } }
-            @if names.own.is_empty() { (first_step(viewer)) }
+            @if names.own.is_empty() && !sees_all { (first_step(viewer)) }
             (times::circuit_table(&history, &names.own))
         }
         (last)
