@@ -178,6 +178,8 @@ export interface Task {
   task_id: string;
   status: Status;
   circuit: string;
+  /** Present only if an operator reads a task of another tenant. */
+  tenant?: string;
   /** The `version` of the circuit that the task was submitted to. */
   circuit_version?: string;
   /** If false, only the worker vouches that the outputs come from the private inputs. */

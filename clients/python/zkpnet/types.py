@@ -175,6 +175,8 @@ class Task(TypedDict):
     task_id: str
     status: Status
     circuit: str
+    tenant: NotRequired[str]
+    """Present only if an operator reads a task of another tenant."""
     circuit_version: NotRequired[str]
     """The `version` of the circuit that the task was submitted to."""
     outputs_checked: NotRequired[bool]

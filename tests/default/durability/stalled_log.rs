@@ -113,7 +113,9 @@ fn what_a_stalled_reader_and_a_stalled_collector_miss_is_counted_and_the_gaps_ar
         }
         let line: Value = serde_json::from_str(&line).unwrap();
         match (line["target"].as_str().unwrap(), line["fields"]["lines"].as_u64()) {
-            ("zkpnet::audit", None) => written += 1,
+            ("zkpnet::audit", None) => {
+                written += u64::from(line["fields"]["message"] == "administration");
+            }
             ("zkpnet::audit", Some(count)) => marked += count,
             ("zkpnet::log", Some(count)) => marked_in_all += count,
             _ => {}

@@ -131,6 +131,50 @@ fn the_leader_keeps_no_more_after_ten_times_as_many_archived_tasks() {
 
 #[test]
 #[ignore = "needs PostgreSQL"]
+fn an_operator_reads_a_tenants_archived_task_and_the_audit_record_has_its_deletion() {
+    let server = Postgres::start_with(PostgresOptions { fsync: false, ..Default::default() });
+    server.create_database(DATABASE);
+    let lab = Lab::new();
+    let places = lab.places(1, "data");
+    let mut settings = server.variables(DATABASE);
+    settings.push(("ZKPNET_TASKS__RETENTION_COUNT", KEPT.to_string()));
+    let _process = lab.coordinator_with(&places[0], &Entrance::Founds(&places), &settings);
+    lab.ready(&places[0]);
+    let client = places[0].client();
+    let send = |secret: &str, method: &str, path: &str, body: &str| {
+        let bearer = format!("Bearer {}", secret.trim());
+        let headers = [("authorization", bearer.as_str()), ("content-type", "application/json")];
+        client.send(method, &format!("/api/v1/{path}"), &headers, body.as_bytes()).unwrap()
+    };
+    let token = std::fs::read_to_string(lab.path("token")).unwrap();
+    send(&token, "POST", "tenants", r#"{"name": "shop"}"#);
+    let key = send(&token, "POST", "keys", r#"{"name": "app", "role": "prove", "tenant": "shop"}"#);
+    let key = key.body["key"].as_str().unwrap();
+    let cancelled = |_| {
+        let sent = send(key, "POST", "tasks/merkle", r#"{"leaves": ["0x1"], "leaf_index": 0}"#);
+        let id = sent.body["task_id"].as_str().unwrap().to_owned();
+        assert_eq!(send(key, "POST", &format!("tasks/{id}/cancel"), "").status, 200);
+        id
+    };
+    let tasks: Vec<String> = (0..=KEPT).map(cancelled).collect();
+    settled(&client, KEPT + 1);
+
+    let oldest = format!("tasks/{}", tasks[0]);
+    for path in [oldest.clone(), format!("{oldest}/explain")] {
+        assert_eq!(send(&token, "GET", &path, "").body["tenant"], "shop");
+        assert_eq!(client.get(&format!("/api/v1/{path}")).unwrap().status, 404);
+    }
+    assert!(send(&token, "GET", "tasks?tenant=shop&limit=99", "").text.contains(&tasks[0]));
+    assert_eq!(send(&token, "DELETE", &oldest, "").status, 404);
+    assert_eq!(send(key, "DELETE", &oldest, "").status, 204);
+    assert_eq!(send(&token, "GET", &oldest, "").status, 404);
+    let entries = send(&token, "GET", "audit?kind=task", "").body["entries"].take();
+    assert_eq!(entries[0]["object"], tasks[0]);
+    assert_eq!(entries[0]["changes"], json!([{"field": "status", "from": "archived"}]));
+}
+
+#[test]
+#[ignore = "needs PostgreSQL"]
 fn a_job_is_counted_read_and_deleted_also_where_only_the_archive_has_it() {
     let server = Postgres::start_with(PostgresOptions { fsync: false, ..Default::default() });
     server.create_database(DATABASE);
