@@ -28,80 +28,71 @@ impl Ledger {
     /// The current content of a record. `None` if the ledger does not have it.
     #[must_use]
     pub fn record(&self, key: &RecordKey) -> Option<Record> {
-        match key {
-            RecordKey::Meta => Some(Record::Meta(self.meta.clone())),
-            RecordKey::Circuit(id) => self.circuits.get(id).cloned().map(Record::Circuit),
-            RecordKey::Worker(id) => self.workers.get(id).cloned().map(Record::Worker),
-            RecordKey::Task(id) => self.tasks.get(id).cloned().map(Record::Task),
+        Some(match key {
+            RecordKey::Meta => Record::Meta(self.meta.clone()),
+            RecordKey::Circuit(id) => Record::Circuit(self.circuits.get(id)?.clone()),
+            RecordKey::Worker(id) => Record::Worker(self.workers.get(id)?.clone()),
+            RecordKey::Task(id) => Record::Task(self.tasks.get(id)?.clone()),
             RecordKey::Archive => {
                 let state = &self.outbox.state;
-                (*state != ArchiveState::default()).then(|| Record::Archive(state.clone()))
+                (*state != ArchiveState::default()).then(|| Record::Archive(state.clone()))?
             }
             RecordKey::Outbox(position) => {
                 let item = self.outbox.entries.get(position).cloned()?;
-                Some(Record::Outbox(OutboxEntry { position: *position, item }))
+                Record::Outbox(OutboxEntry { position: *position, item })
             }
             RecordKey::Rules => {
-                (self.rules != RulesVersion::FIRST).then_some(Record::Rules(self.rules))
+                (self.rules != RulesVersion::FIRST).then_some(Record::Rules(self.rules))?
             }
-            RecordKey::Gaps => (!self.gaps.is_empty()).then(|| Record::Gaps(self.gaps.clone())),
-            RecordKey::FormerKey(digest) => {
-                self.former_keys.get(digest).cloned().map(Record::FormerKey)
-            }
+            RecordKey::Gaps => (!self.gaps.is_empty()).then(|| Record::Gaps(self.gaps.clone()))?,
+            RecordKey::FormerKey(place) => Record::FormerKey(self.former_keys.get(place)?.clone()),
             RecordKey::UserCircuit(id) => {
-                self.user_circuits.get(id).cloned().map(Box::new).map(Record::UserCircuit)
+                Record::UserCircuit(Box::new(self.user_circuits.get(id)?.clone()))
             }
-            RecordKey::Tenant(id) => self.tenants.get(id).cloned().map(Record::Tenant),
-            RecordKey::ApiKey(id) => self.api_keys.get(id).cloned().map(Record::ApiKey),
-            RecordKey::Forgotten(tenant) => {
-                self.history.forgotten(*tenant).map(|change| Record::Forgotten(*tenant, change))
-            }
+            RecordKey::Tenant(id) => Record::Tenant(self.tenants.get(id)?.clone()),
+            RecordKey::ApiKey(id) => Record::ApiKey(self.api_keys.get(id)?.clone()),
+            RecordKey::Forgotten(id) => Record::Forgotten(*id, self.history.forgotten(*id)?),
             RecordKey::Webhook(tenant, id) => {
-                self.webhooks.get(&(*tenant, *id)).cloned().map(Record::Webhook)
+                Record::Webhook(self.webhooks.get(&(*tenant, *id))?.clone())
             }
             RecordKey::WebhookFilter(tenant, id) => {
                 let filter = self.webhook_filters.get(&(*tenant, *id))?;
-                Some(Record::WebhookFilter(*tenant, *id, filter.clone()))
+                Record::WebhookFilter(*tenant, *id, filter.clone())
             }
-            RecordKey::Delivery(id) => self.deliveries.get(id).cloned().map(Record::Delivery),
+            RecordKey::Delivery(id) => Record::Delivery(self.deliveries.get(id)?.clone()),
             RecordKey::CircuitVersion(id, after) => {
-                let version = self.versions.get(id)?.get(after)?;
-                Some(Record::CircuitVersion(Box::new(version.clone())))
+                Record::CircuitVersion(Box::new(self.versions.get(id)?.get(after)?.clone()))
             }
-            RecordKey::Blob(key) => self.blobs.get(key).cloned().map(Record::Blob),
+            RecordKey::Blob(key) => Record::Blob(self.blobs.get(key)?.clone()),
             RecordKey::DeletedTenant(id) => {
-                self.deleted_tenants.get(id).cloned().map(Record::DeletedTenant)
+                Record::DeletedTenant(self.deleted_tenants.get(id)?.clone())
             }
-            RecordKey::Audit(number) => self.audit.entries.get(number).cloned().map(Record::Audit),
+            RecordKey::Audit(number) => Record::Audit(self.audit.entries.get(number)?.clone()),
             RecordKey::KnownMember(number) => {
-                Some(Record::KnownMember(*number, self.known_members.get(number)?.clone()))
+                Record::KnownMember(*number, self.known_members.get(number)?.clone())
             }
-            RecordKey::SignOuts(id) => self.sign_outs.get(id).cloned().map(Record::SignOuts),
-            RecordKey::Usage(key) => self.usage_table.get(key).cloned().map(Record::Usage),
-            RecordKey::Unmeasured(id) => self.unmeasured.get(id).cloned().map(Record::Unmeasured),
+            RecordKey::SignOuts(id) => Record::SignOuts(self.sign_outs.get(id)?.clone()),
+            RecordKey::Usage(key) => Record::Usage(self.usage_table.get(key)?.clone()),
+            RecordKey::Unmeasured(id) => Record::Unmeasured(self.unmeasured.get(id)?.clone()),
             RecordKey::CircuitFields(id) => {
-                Some(Record::CircuitFields(id.clone(), self.circuit_fields.get(id)?.clone()))
+                Record::CircuitFields(id.clone(), self.circuit_fields.get(id)?.clone())
             }
             RecordKey::CircuitOfKey(key) => {
-                Some(Record::CircuitOfKey(*key, self.circuits_of_keys.get(key)?.clone()))
+                Record::CircuitOfKey(*key, self.circuits_of_keys.get(key)?.clone())
             }
             RecordKey::Revision(id, number) => {
-                self.revisions.get(id)?.get(number).cloned().map(Record::Revision)
+                Record::Revision(self.revisions.get(id)?.get(number)?.clone())
             }
             RecordKey::VersionName(id, after) => {
                 let name = self.version_names.get(&(id.clone(), *after))?;
-                Some(Record::VersionName(id.clone(), *after, *name))
+                Record::VersionName(id.clone(), *after, *name)
             }
-            RecordKey::WithdrawnKey(place) => {
-                self.withdrawn_keys.get(place).copied().map(Record::WithdrawnKey)
-            }
+            RecordKey::WithdrawnKey(id) => Record::WithdrawnKey(*self.withdrawn_keys.get(id)?),
             RecordKey::WorkerRestriction(id) => {
-                self.restrictions.get(id).cloned().map(Box::new).map(Record::WorkerRestriction)
+                Record::WorkerRestriction(Box::new(self.restrictions.get(id)?.clone()))
             }
-            RecordKey::TenantSettings(id) => {
-                self.tenant_settings.get(id).copied().map(Record::TenantSettings)
-            }
-        }
+            RecordKey::TenantSettings(id) => Record::TenantSettings(*self.tenant_settings.get(id)?),
+        })
     }
 
     /// All records, in the order of their keys.
