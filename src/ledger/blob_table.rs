@@ -7,6 +7,7 @@ use super::blob_records::{
 use super::digest::Digest;
 use super::ids::{CircuitId, TaskId, TenantId, UnixMillis};
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound;
 
 const LAST_DIGEST: Digest = Digest([0xff; 32]);
 
@@ -185,7 +186,8 @@ impl BlobTable {
     }
 
     pub(super) fn preparations(&self) -> impl Iterator<Item = &Preparation> {
-        self.records.range(BlobKey::Complete..).filter_map(|(_, record)| match record {
+        let all = self.records.range((Bound::Excluded(BlobKey::Complete), Bound::Unbounded));
+        all.map_while(|(_, record)| match record {
             BlobRecord::Preparation(preparation) => Some(&**preparation),
             _ => None,
         })

@@ -2,7 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 use std::fmt;
+use std::ops::Bound;
 
 /// The id of a task: a UUID of version 7. Its first 48 bits are the submission time in
 /// milliseconds.
@@ -212,7 +214,7 @@ impl CircuitId {
     }
 
     /// The circuits of a tenant that was added follow this id directly. It names no circuit.
-    pub(super) fn before_all_of(tenant: TenantId) -> Self {
+    fn before_all_of(tenant: TenantId) -> Self {
         Self(format!("{tenant}/").into())
     }
 
@@ -287,5 +289,36 @@ impl IdempotencyKey {
         }
         let hash = blake3::hash(self.as_str().as_bytes()).to_hex();
         Self([PREFIX, &hash[..32]].concat().into())
+    }
+}
+
+/// The entries of one tenant's circuits, or of all. Only those of the operators' tenant need a
+/// scan, because they have no common prefix.
+pub(super) fn owned_by<T>(
+    all: &BTreeMap<CircuitId, T>,
+    tenant: Option<TenantId>,
+) -> impl Iterator<Item = (&CircuitId, &T)> {
+    let added = tenant.filter(|tenant| *tenant != TenantId::DEFAULT);
+    let first = added.map(CircuitId::before_all_of).map_or(Bound::Unbounded, Bound::Included);
+    all.range((first, Bound::Unbounded))
+        .take_while(move |(id, _)| added.is_none_or(|tenant| id.tenant() == tenant))
+        .filter(move |(id, _)| {
+            tenant != Some(TenantId::DEFAULT) || id.tenant() == TenantId::DEFAULT
+        })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_tenant_owns_only_its_circuits_whatever_the_numbers_and_names() {
+        let ids = ["1/a", "1/b", "10/a", "1a", "2/a", "a"].map(|id| CircuitId(id.into()));
+        let all = BTreeMap::from(ids.map(|id| (id, ())));
+        let of = |tenant| Vec::from_iter(owned_by(&all, tenant).map(|(id, ())| id.as_str()));
+        assert_eq!(of(Some(TenantId(1))), ["1/a", "1/b"]);
+        assert_eq!(of(Some(TenantId::DEFAULT)), ["1a", "a"]);
+        assert!(of(Some(TenantId(3))).is_empty());
+        assert_eq!(of(None).len(), all.len());
     }
 }

@@ -6,7 +6,7 @@
 use super::blob_records::{KeyReport, PreparationState};
 use super::command::{BlobCommand, Command, PreparationCommand};
 use super::digest::Digest;
-use super::ids::{CircuitId, TenantId};
+use super::ids::{CircuitId, TenantId, owned_by};
 use super::outcome::Effects;
 use super::record::{Circuit, Gone, KeptVersion, RecordKey, Revision, RevisionState};
 use super::state::Ledger;
@@ -45,7 +45,16 @@ impl Revision {
 
 impl Ledger {
     pub fn kept_versions(&self) -> impl Iterator<Item = &KeptVersion> {
-        self.revisions.values().flat_map(BTreeMap::values).filter_map(Revision::kept)
+        self.kept_versions_of(None)
+    }
+
+    /// Those of one tenant, or of all.
+    pub(super) fn kept_versions_of(
+        &self,
+        tenant: Option<TenantId>,
+    ) -> impl Iterator<Item = &KeptVersion> {
+        let revisions = owned_by(&self.revisions, tenant).flat_map(|(_, all)| all.values());
+        revisions.filter_map(Revision::kept)
     }
 
     /// What stays of the current version when it is replaced. `None` if it has no key.
@@ -118,8 +127,8 @@ impl Ledger {
         tenant: TenantId,
         helps: &dyn Fn(&KeptVersion) -> bool,
     ) -> Option<(CircuitId, u64)> {
-        let own = self.revisions.keys().filter(|id| id.tenant() == tenant);
-        let all = own.flat_map(|id| self.revisions_of(id).enumerate());
+        let own = owned_by(&self.revisions, Some(tenant));
+        let all = own.flat_map(|(id, _)| self.revisions_of(id).enumerate());
         let kept = all.filter(|(_, revision)| revision.kept().is_some_and(helps));
         let (_, last) = kept.max_by_key(|(steps, old)| (*steps, std::cmp::Reverse(old.at)))?;
         Some((last.circuit.clone(), last.number))
@@ -130,11 +139,13 @@ impl Ledger {
         let Some(tenant) = storing_tenant(command) else { return };
         let quota = self.tenants.get(&tenant).and_then(|tenant| tenant.quota.stored_bytes_max);
         let Some(quota) = quota else { return };
-        if self.least_useful(tenant, &|_| true).is_none() || self.stored_bytes(tenant) <= quota {
+        if self.kept_versions_of(Some(tenant)).next().is_none()
+            || self.stored_bytes(tenant) <= quota
+        {
             return;
         }
-        let used = self.blobs_in_use().filter(|blob| blob.circuit.tenant() == tenant);
-        let used: BTreeSet<Digest> = used.map(|blob| blob.id.digest).collect();
+        let used: BTreeSet<Digest> =
+            self.blobs_in_use(Some(tenant)).map(|blob| blob.id.digest).collect();
         let takes_room = |kept: &KeptVersion| kept.digests().any(|file| !used.contains(&file));
         while self.stored_bytes(tenant) > quota
             && let Some(next) = self.least_useful(tenant, &takes_room)

@@ -2,7 +2,7 @@
 
 use super::blob_records::{BlobId, BlobKey, BlobRecord, PreparationState, Purpose};
 use super::digest::Digest;
-use super::ids::{CircuitId, TaskId, TenantId};
+use super::ids::{CircuitId, TaskId, TenantId, owned_by};
 use super::outcome::Rejection;
 use super::record::{Circuit, UserCircuit};
 use super::state::Ledger;
@@ -40,7 +40,7 @@ impl Ledger {
     /// Every blob that must not be deleted. One that is needed for several reasons appears several
     /// times. The list lacks the inputs of [`Self::tasks_with_unknown_inputs`].
     pub fn needed_blobs(&self) -> impl Iterator<Item = NeededBlob> {
-        let of_circuits = self.circuit_blobs().map(|CircuitBlob { id, bytes, .. }| {
+        let of_circuits = self.circuit_blobs(None).map(|CircuitBlob { id, bytes, .. }| {
             // The members go on asking each other for a lost file, because it may come back.
             let need = if self.blobs.is_lost(id.digest) { Need::Spare } else { Need::Required };
             NeededBlob { id, bytes, need }
@@ -95,7 +95,7 @@ impl Ledger {
         &self,
         is_asked: impl Fn(Digest) -> bool,
     ) -> BTreeMap<BlobId, (CircuitId, Option<TaskId>)> {
-        let circuits = self.circuit_blobs().map(|blob| (blob.id, blob.circuit, None));
+        let circuits = self.circuit_blobs(None).map(|blob| (blob.id, blob.circuit, None));
         let inputs = self.blobs.inputs();
         let inputs =
             inputs.map(|it| (BlobId::file(it.blob.key.digest), &it.circuit, Some(it.task)));
@@ -103,20 +103,29 @@ impl Ledger {
         asked.map(|(id, circuit, task)| (id, (circuit.clone(), task))).collect()
     }
 
-    /// The files and keys of the current circuits, and of former versions with open tasks.
-    pub(super) fn blobs_in_use(&self) -> impl Iterator<Item = CircuitBlob<'_>> {
-        let former = || self.former_versions_in_use();
-        let circuits = self.user_circuits.values().chain(former().map(|it| &it.circuit));
-        let keys = self.circuits.values().chain(former().filter_map(|it| it.key.as_ref()));
+    /// The files and keys of the current circuits, and of former versions with open tasks: those of
+    /// one tenant, or of all.
+    pub(super) fn blobs_in_use(
+        &self,
+        tenant: Option<TenantId>,
+    ) -> impl Iterator<Item = CircuitBlob<'_>> {
+        let former = || self.former_versions_in_use(tenant);
+        let circuits = owned_by(&self.user_circuits, tenant).map(|(_, circuit)| circuit);
+        let circuits = circuits.chain(former().map(|version| &version.circuit));
+        let keys = owned_by(&self.circuits, tenant).map(|(_, key)| key);
+        let keys = keys.chain(former().filter_map(|version| version.key.as_ref()));
         self.blobs_of(circuits, keys)
     }
 
     /// [`Self::blobs_in_use`], and those of kept versions.
-    pub(super) fn circuit_blobs(&self) -> impl Iterator<Item = CircuitBlob<'_>> {
-        let circuits = self.kept_versions().map(|kept| &kept.circuit);
-        let kept = self.blobs_of(circuits, self.kept_versions().map(|kept| &kept.key));
+    pub(super) fn circuit_blobs(
+        &self,
+        tenant: Option<TenantId>,
+    ) -> impl Iterator<Item = CircuitBlob<'_>> {
+        let circuits = self.kept_versions_of(tenant).map(|kept| &kept.circuit);
+        let kept = self.blobs_of(circuits, self.kept_versions_of(tenant).map(|kept| &kept.key));
         // `users_of_blobs` names the last user, and that should be one in use.
-        kept.chain(self.blobs_in_use())
+        kept.chain(self.blobs_in_use(tenant))
     }
 
     fn blobs_of<'a>(
@@ -143,12 +152,12 @@ impl Ledger {
     /// versions, its unused uploads, and the inputs of its open tasks. Its quota limits this total.
     #[must_use]
     pub fn stored_bytes(&self, tenant: TenantId) -> u64 {
-        self.bytes_with(tenant, self.circuit_blobs())
+        self.bytes_with(tenant, self.circuit_blobs(Some(tenant)))
     }
 
     /// [`Self::stored_bytes`] without the kept versions, which would make room.
     pub(super) fn bytes_in_use(&self, tenant: TenantId) -> u64 {
-        self.bytes_with(tenant, self.blobs_in_use())
+        self.bytes_with(tenant, self.blobs_in_use(Some(tenant)))
     }
 
     fn bytes_with<'a>(
@@ -165,7 +174,7 @@ impl Ledger {
     pub fn stored_bytes_of_all(&self) -> BTreeMap<TenantId, u64> {
         let tenants = self.tenants.keys().copied().chain([TenantId::DEFAULT]);
         let mut all: BTreeMap<_, _> = tenants.map(|id| (id, self.input_bytes_of(id))).collect();
-        for ((tenant, ..), bytes) in self.stored_files(None, self.circuit_blobs()) {
+        for ((tenant, ..), bytes) in self.stored_files(None, self.circuit_blobs(None)) {
             let sum = all.entry(tenant).or_default();
             *sum = sum.saturating_add(bytes);
         }
@@ -185,9 +194,7 @@ impl Ledger {
         blobs: impl Iterator<Item = CircuitBlob<'a>>,
     ) -> BTreeMap<(TenantId, Digest, usize), u64> {
         let counts_once = self.rules.records_blobs();
-        let is_asked = |blob: &CircuitBlob<'_>| tenant.is_none_or(|it| it == blob.circuit.tenant());
-        let used = blobs.filter(is_asked);
-        let used = used.filter_map(|it| Some((it.circuit.tenant(), it.id.digest, it.bytes?)));
+        let used = blobs.filter_map(|it| Some((it.circuit.tenant(), it.id.digest, it.bytes?)));
         let uploads = [Purpose::Upload, Purpose::Uploaded].into_iter();
         let uploads = uploads.flat_map(|purpose| self.blobs.staged_for(purpose, tenant));
         let uploads = uploads.map(|it| (it.blob.key.tenant, it.blob.key.digest, it.blob.bytes));
@@ -223,7 +230,7 @@ impl Ledger {
         tenant: TenantId,
         files: impl IntoIterator<Item = (Digest, u64)>,
     ) -> Result<(), Rejection> {
-        let stored = self.stored_files(Some(tenant), self.blobs_in_use());
+        let stored = self.stored_files(Some(tenant), self.blobs_in_use(Some(tenant)));
         let more = files.into_iter().map(|(digest, bytes)| {
             bytes.saturating_sub(stored.get(&(tenant, digest, 0)).copied().unwrap_or(0))
         });

@@ -187,7 +187,7 @@ impl Ledger {
             return true;
         }
         let may_load = |id: &CircuitId| is_built_in(id) || self.may_have(record, id.tenant(), id);
-        let of_circuits = self.circuit_blobs().filter(|blob| blob.id.digest == digest);
+        let of_circuits = self.circuit_blobs(None).filter(|blob| blob.id.digest == digest);
         let others = self.blobs.records().filter_map(|blob| match blob {
             BlobRecord::Input(input) if input.blob.key.digest == digest => {
                 Some(self.may_have(record, input.blob.key.tenant, &input.circuit))

@@ -11,7 +11,7 @@ use super::ids::{CircuitId, TaskId, TenantId, Term, UnixMillis};
 use super::outcome::{Decision, Effects, Event, LimitedResource, Rejection, Reply, require};
 use super::record::{Policy, RecordKey};
 use super::state::Ledger;
-use super::task::TaskStatus;
+use super::task::{Task, TaskStatus};
 use std::collections::BTreeSet;
 
 /// How many unused uploads a tenant has at most, in each of their states. A further one
@@ -179,14 +179,11 @@ impl Ledger {
     }
 
     /// Releases the input of a deleted task, unless another failed task shares it.
-    pub(super) fn release_kept_input(
-        &mut self,
-        tenant: TenantId,
-        digest: Digest,
-        effects: &mut Effects,
-    ) {
-        if !self.index.kept_inputs.contains_key(&(tenant, digest)) {
-            let key = StagedKey { purpose: Purpose::FailedInput, tenant, digest };
+    pub(super) fn release_kept_input(&mut self, task: &Task, effects: &mut Effects) {
+        if let Some(&digest) = task.kept_input.as_deref()
+            && !self.index.kept_inputs.contains_key(&(task.tenant, digest))
+        {
+            let key = StagedKey { purpose: Purpose::FailedInput, tenant: task.tenant, digest };
             self.drop_blob(BlobKey::Staged(key), effects);
         }
     }
@@ -222,7 +219,7 @@ impl Ledger {
     pub(super) fn forget_unused_blobs(&mut self, effects: &mut Effects) {
         self.forget_outdated_preparations(effects);
         self.forget_outdated_checks(effects);
-        let used: BTreeSet<Digest> = self.circuit_blobs().map(|blob| blob.id.digest).collect();
+        let used: BTreeSet<Digest> = self.circuit_blobs(None).map(|blob| blob.id.digest).collect();
         let sizes = self.blobs.sized_keys().filter(|it| !used.contains(it)).map(BlobKey::KeyBytes);
         let lost =
             self.blobs.lost().filter(|it| it.task.is_none() && !used.contains(&it.id.digest));
@@ -295,9 +292,7 @@ impl Ledger {
         let has = |purpose| self.blobs.staged(StagedKey { purpose, tenant, digest }).is_some();
         has(Purpose::Uploaded)
             || has(Purpose::Used)
-            || self
-                .circuit_blobs()
-                .any(|it| it.id.digest == digest && it.circuit.tenant() == tenant)
+            || self.circuit_blobs(Some(tenant)).any(|blob| blob.id.digest == digest)
     }
 
     pub(super) fn put_blob(&mut self, record: BlobRecord, effects: &mut Effects) {

@@ -6,13 +6,12 @@
 
 use super::blob_records::{BlobKey, Purpose, StagedKey};
 use super::command::Command;
-use super::ids::{CircuitId, TaskId, TenantId, UnixMillis};
+use super::ids::{CircuitId, TaskId, TenantId, UnixMillis, owned_by};
 use super::outcome::{Decision, Effects, Event, Rejection, Reply};
 use super::record::{DeletedTenant, Policy, RecordKey, Retention};
 use super::state::Ledger;
 use super::task::Task;
 use super::webhooks::WebhookCommand;
-use std::collections::BTreeMap;
 
 /// How many tasks one step examines to find the open ones.
 const SCAN_MAX: usize = 16 * Policy::SWEEP_MAX;
@@ -107,10 +106,10 @@ impl Ledger {
         if let Some(key) = Purpose::ALL.iter().find_map(|it| self.blobs.oldest_of(*it, tenant)) {
             return Some(Leftover::Staged(key));
         }
-        if let Some((id, versions)) = first_of(&self.versions, tenant) {
+        if let Some((id, versions)) = owned_by(&self.versions, Some(tenant)).next() {
             return Some(Leftover::Version(id.clone(), *versions.keys().next()?));
         }
-        let circuit = first_of(&self.user_circuits, tenant).map(|(id, _)| id);
+        let circuit = owned_by(&self.user_circuits, Some(tenant)).next().map(|(id, _)| id);
         if let Some(id) = circuit.filter(|id| self.may_forget_circuit(id)) {
             return Some(Leftover::Circuit(id.clone()));
         }
@@ -267,8 +266,4 @@ fn owner_of(command: &Command) -> Option<TenantId> {
         Command::ReplaceKey { circuit, .. } => Some(circuit.id.tenant()),
         _ => None,
     }
-}
-
-fn first_of<T>(all: &BTreeMap<CircuitId, T>, tenant: TenantId) -> Option<(&CircuitId, &T)> {
-    all.range(CircuitId::before_all_of(tenant)..).next().filter(|(id, _)| id.tenant() == tenant)
 }

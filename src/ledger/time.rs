@@ -167,6 +167,7 @@ impl Ledger {
             }
             self.first_rules.forget(&task);
             self.await_measurement(&task, effects);
+            self.release_kept_input(&task, effects);
         }
         self.meta.counters.tasks_forgotten += 1;
         effects.touched.insert(RecordKey::Task(id));

@@ -55,11 +55,7 @@ impl Ledger {
             }
             // Streams of events have missed nothing that their tenant still wants.
             self.history.remove(task);
-            let input = task.kept_input.clone();
             self.forget_task(id, effects);
-            if let Some(digest) = input {
-                self.release_kept_input(tenant, *digest, effects);
-            }
         }
         self.tell_archive(OutboxItem::DeletedTask(tenant, id), effects);
         effects.events.push(Event::OutboxChanged);

@@ -6,8 +6,7 @@
 //! keep the files longer.
 
 use super::command::PutCircuit;
-use super::ids::CircuitId;
-use super::ids::TenantId;
+use super::ids::{CircuitId, TenantId, owned_by};
 use super::outcome::{Decision, Effects, Event, LimitedResource, Rejection, Reply};
 use super::programs::WitnessProgram;
 use super::record::{
@@ -356,9 +355,13 @@ impl Ledger {
         }
     }
 
-    /// The former versions that still have open tasks, and so need their files and keys.
-    pub fn former_versions_in_use(&self) -> impl Iterator<Item = &FormerVersion> {
-        let former = self.all_versions().filter_map(|version| version.former.as_ref());
+    /// The former versions of one tenant, or of all, that have open tasks and so need their files.
+    pub fn former_versions_in_use(
+        &self,
+        tenant: Option<TenantId>,
+    ) -> impl Iterator<Item = &FormerVersion> {
+        let versions = owned_by(&self.versions, tenant).flat_map(|(_, all)| all.values());
+        let former = versions.filter_map(|version| version.former.as_ref());
         former.filter(|former| former.has_open_tasks)
     }
 

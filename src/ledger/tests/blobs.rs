@@ -145,6 +145,22 @@ fn an_input_that_failed_tasks_share_goes_with_the_last_of_them() {
 }
 
 #[test]
+fn the_input_of_a_failed_task_does_not_outlast_its_tenants_retention() {
+    let (mut world, tenant, age_ms) = (with_circuit(), TenantId::DEFAULT, DAY_MS / 24);
+    let retention_age_ms = Some(Some(age_ms));
+    let change = SettingsChange { retention_age_ms, ..SettingsChange::default() };
+    world.done(Command::ChangeTenant { tenant, change, at: world.now });
+    stage(&mut world, staging(Purpose::Input, INPUT, 100)).unwrap();
+    let task = submit(&mut world, INPUT, None).unwrap();
+    world.live(1_000);
+    world.live(age_ms - 1);
+    assert_eq!(need(&world, INPUT), Some(Need::Spare));
+    world.live(1);
+    assert!(world.ledger.task(task).is_none());
+    assert_eq!(need(&world, INPUT), None);
+}
+
+#[test]
 fn inputs_of_failed_tasks_leave_half_of_the_room() {
     let mut world = with_circuit();
     world.set_policy(|policy| policy.open_input_bytes_max = 1_000);

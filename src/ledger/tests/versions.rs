@@ -70,7 +70,7 @@ fn open_tasks_finish_with_the_version_that_they_were_submitted_to() {
         (later, NEW_KEY, REPLACED_KEY),
         (pending, REPLACED_KEY, NEW_KEY),
     ] {
-        assert_eq!(world.ledger.former_versions_in_use().count(), 1);
+        assert_eq!(world.ledger.former_versions_in_use(None).count(), 1);
         assert_eq!(world.ledger.needs_of(&id()).memory_bytes, 5_000);
         assert_eq!(world.ledger.key_of(world.task(task)).unwrap().verifying_key, key);
         if task != leased {
@@ -80,7 +80,7 @@ fn open_tasks_finish_with_the_version_that_they_were_submitted_to() {
         assert_eq!(wrong.reply, Err(Rejection::ResultMismatch(task)));
         world.done(completion(&world, task, key, 3));
     }
-    assert_eq!(world.ledger.former_versions_in_use().count(), 0);
+    assert_eq!(world.ledger.former_versions_in_use(None).count(), 0);
     assert_eq!(world.ledger.needs_of(&id()).memory_bytes, 7);
     let replaced = world.ledger.circuit_of_key(REPLACED_KEY).unwrap();
     assert_eq!(world.ledger.circuit_with_key(replaced), Some(&user_circuit()));
