@@ -245,6 +245,12 @@ export interface ResultsAnswer {
   request_id: string;
 }
 
+/** A task from `results`. */
+export interface JobResult extends Task {
+  /** What users should know about the key of its proof, such as that it is one for development. */
+  warnings?: string[];
+}
+
 /** How many of the tasks with a label have each status. */
 export interface JobCounts {
   /** `in_progress` while one of them is open, and then `finished`. */
@@ -562,7 +568,7 @@ export class Client {
    * Yields the tasks with these labels and their proofs, the newest first. It does not wait. With
    * `format`, each proof is also in `export`, without its key.
    */
-  results(meta: Record<string, string>, format?: Format, options?: JobOptions): AsyncGenerator<Task, void>;
+  results(meta: Record<string, string>, format?: Format, options?: JobOptions): AsyncGenerator<JobResult, void>;
 
   /** Cancels the open tasks with these labels. */
   cancelTasks(meta: Record<string, string>, options?: JobOptions): Promise<JobChange>;

@@ -162,8 +162,7 @@ export class Client {
       const request = ["POST", path, { task_ids: batch }, signal];
       const more = await this.#allPages(await this.#poll(...request, isFinished), "tasks", ...request);
       const [tasks, unknown] = [all.tasks.concat(more.tasks), all.unknown.concat(more.unknown)];
-      const warnings = [...new Set([all.warnings ?? [], more.warnings ?? []].flat())];
-      all = { ...more, tasks, unknown, ...(warnings.length && { warnings }) };
+      all = { ...more, tasks, unknown, ...joinedWarnings(all, more) };
     }
     return all;
   }
@@ -187,7 +186,9 @@ export class Client {
   async *results(meta, format, options) {
     const { signal, ...filters } = known(options, ...JOB_OPTIONS);
     const path = jobPath("results", meta, { ...filters, format });
-    for await (const page of this.#pages("GET", path, signal)) yield* page.tasks;
+    for await (const page of this.#pages("GET", path, signal)) {
+      yield* page.tasks.map((task) => withWarnings(task, page.warnings));
+    }
   }
 
   async cancelTasks(meta, options) {
@@ -242,8 +243,7 @@ export class Client {
     const names = ["month", "firstDay", "lastDay", "groupBy", "tenant", "signal"];
     const { month, firstDay, lastDay, groupBy, tenant, signal } = known(options, ...names);
     const query = { month, from: firstDay, to: lastDay, group_by: groupBy?.join(","), tenant };
-    const present = Object.entries(query).filter(([, value]) => value !== undefined);
-    return this.#call("GET", `usage/totals?${new URLSearchParams(present)}`, undefined, signal);
+    return this.#call("GET", withQuery("usage/totals", query), undefined, signal);
   }
 
   async circuits(options) {
@@ -284,6 +284,7 @@ export class Client {
   async addWebhook(url, options) {
     const { idempotencyKey, signal, ...filters } =
       known(options, "events", "circuit", "meta", "idempotencyKey", "signal");
+    requireValues(filters.meta ?? {});
     const { id, secret } = await this.#submit("webhooks", { url, ...filters }, idempotencyKey, signal);
     return { id, secret };
   }
@@ -348,11 +349,12 @@ export class Client {
     return hasBinaryWitness(body) ? submitWitness(post, path, body) : post(path, body);
   }
 
-  /** Reads the pages after this one, and joins their lists in `field`. */
+  /** Reads the pages after this one, and joins their lists in `field` and their warnings. */
   async #allPages(page, field, method, path, body, signal) {
     let items = page[field];
     while (page.next_cursor) {
-      page = await this.#call(method, withQuery(path, { cursor: page.next_cursor }), body, signal);
+      const next = await this.#call(method, withQuery(path, { cursor: page.next_cursor }), body, signal);
+      page = { ...next, ...joinedWarnings(page, next) };
       items = items.concat(page[field]);
     }
     return { ...page, [field]: items };
@@ -510,12 +512,27 @@ const labelled = (meta) =>
   Object.fromEntries(Object.entries(meta).map(([name, value]) => [`meta.${name}`, value]));
 
 /** A label that is dropped would select more tasks than the caller has meant. */
-function jobPath(action, meta, others) {
-  const values = meta && typeof meta === "object" ? Object.values(meta) : [];
-  if (!values.length || values.some((value) => value === undefined || value === null)) {
-    throw new TypeError("a job needs a label, and each label a value");
+function requireValues(meta) {
+  if (Object.values(meta).some((value) => value === undefined || value === null)) {
+    throw new TypeError("each label needs a value");
   }
+}
+
+function jobPath(action, meta, others) {
+  if (!meta || typeof meta !== "object" || !Object.keys(meta).length) throw new TypeError("a job needs a label");
+  requireValues(meta);
   return withQuery(`tasks/${action}`, { ...labelled(meta), ...others });
+}
+
+function joinedWarnings(...answers) {
+  const warnings = [...new Set(answers.flatMap((answer) => answer.warnings ?? []))];
+  return warnings.length ? { warnings } : {};
+}
+
+/** Each warning of a page begins with the circuit that it is about. */
+function withWarnings(task, all = []) {
+  const warnings = all.filter((warning) => warning.startsWith(`${task.circuit}: `));
+  return task.proof && warnings.length ? { ...task, warnings } : task;
 }
 
 const isFinished = (answer) => answer.status === "finished";

@@ -43,6 +43,7 @@ from .types import (
     Format,
     JobChange,
     JobCounts,
+    JobResult,
     NewWebhook,
     ProveRequest,
     Reset,
@@ -263,17 +264,15 @@ class AsyncClient:
         """Waits until all tasks have ended. With `format`, each proof is also in `export`."""
         path = _with_query("tasks/results", _filters(None, format=format))
         every: dict[str, Any] = {"tasks": [], "unknown": []}
-        warnings: list[str] = []
         answer: dict[str, Any] = {"status": "finished", "success": True, "request_id": ""}
         with within(timeout):
             for first in range(0, len(task_ids), BATCH_MAX):
                 body = {"task_ids": task_ids[first : first + BATCH_MAX]}
                 page = await self._poll("POST", path, body, timeout, _is_finished)
                 answer = await self._all_pages(page, "tasks", "POST", path, body)
-                for field, items in every.items():
-                    items += answer[field]
-                warnings += answer.get("warnings", [])
-        every |= {"warnings": sorted(set(warnings))} if warnings else {}
+                for field in ("tasks", "unknown"):
+                    every[field] += answer[field]
+                every |= _joined_warnings(every, answer)
         return cast(ResultsAnswer, answer | every)
 
     async def tasks(
@@ -320,7 +319,7 @@ class AsyncClient:
         *,
         status: Status | None = None,
         circuit: str | None = None,
-    ) -> AsyncGenerator[Task, None]:
+    ) -> AsyncGenerator[JobResult, None]:
         """Yields the tasks with these labels and their proofs, the newest first. It does not wait.
 
         With `format`, each proof is also in `export`, without its key.
@@ -329,7 +328,7 @@ class AsyncClient:
         async with aclosing(self._pages("GET", "tasks/results", filters)) as pages:
             async for page in pages:
                 for task in page["tasks"]:
-                    yield task
+                    yield _with_warnings(task, page.get("warnings", []))
 
     async def cancel_tasks(
         self, meta: Mapping[str, str], *, status: Status | None = None, circuit: str | None = None
@@ -395,7 +394,7 @@ class AsyncClient:
         days = {"from": first_day, "to": last_day}
         ends = {name: f"{day:%Y-%m-%d}" for name, day in days.items() if day}
         query = _filters(None, month=month, group_by=",".join(group_by), tenant=tenant) | ends
-        return cast(UsageTotalsAnswer, await self._call("GET", f"usage/totals?{urlencode(query)}"))
+        return cast(UsageTotalsAnswer, await self._call("GET", _with_query("usage/totals", query)))
 
     async def circuits(self) -> list[Circuit]:
         """Lists the circuits with their inputs."""
@@ -552,10 +551,11 @@ class AsyncClient:
     async def _all_pages(
         self, page: dict[str, Any], field: str, method: str, path: str, body: Any = None
     ) -> dict[str, Any]:
-        """Reads the pages after this one, and joins their lists in `field`."""
+        """Reads the pages after this one, and joins their lists in `field` and their warnings."""
         items = page[field]
         while cursor := page.get("next_cursor"):
-            page = await self._call(method, _with_query(path, {"cursor": cursor}), body)
+            following = await self._call(method, _with_query(path, {"cursor": cursor}), body)
+            page = following | _joined_warnings(page, following)
             items += page[field]
         return page | {field: items}
 
@@ -698,6 +698,17 @@ def _job(meta: Mapping[str, str], **others: str | None) -> dict[str, str]:
 def _with_query(path: str, query: Mapping[str, str]) -> str:
     """Adds parameters to a path, which may have some already."""
     return f"{path}{'&' if '?' in path else '?'}{urlencode(query)}" if query else path
+
+
+def _joined_warnings(*answers: Mapping[str, Any]) -> dict[str, Any]:
+    warnings = {warning for answer in answers for warning in answer.get("warnings", [])}
+    return {"warnings": sorted(warnings)} if warnings else {}
+
+
+def _with_warnings(task: Task, of_page: Sequence[str]) -> JobResult:
+    """Each warning of a page begins with the circuit that it is about."""
+    own = [warning for warning in of_page if warning.startswith(f"{task['circuit']}: ")]
+    return cast(JobResult, {**task, "warnings": own} if own and "proof" in task else task)
 
 
 def _is_finished(answer: Mapping[str, Any]) -> bool:

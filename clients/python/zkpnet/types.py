@@ -243,6 +243,13 @@ class ResultsAnswer(TypedDict):
     request_id: str
 
 
+class JobResult(Task):
+    """A task from `results`."""
+
+    warnings: NotRequired[list[str]]
+    """What users should know about the key of its proof, such as that it is one for development."""
+
+
 class JobCounts(TypedDict):
     """How many of the tasks with a label have each status."""
 
