@@ -141,6 +141,10 @@ pub(super) fn results(args: &ResultsArgs) -> Result<Verdict, Failure> {
             [("status", args.status.as_deref()), ("format", format), ("cursor", cursor.as_deref())];
         let response = client.get(&args.job.path("results", &query), Duration::ZERO)?;
         let page: ResultPageResponse = decode(&response)?;
+        // A later page may fail, or a pipe may close, after these proofs have left.
+        for warning in page.warnings.iter().filter(|text| warnings.insert((*text).clone())) {
+            print_warning(&printable(warning));
+        }
         tasks += page.tasks.len();
         proofs += page.tasks.iter().filter(|task| task.proof.is_some()).count();
         if let Some(folder) = &args.to {
@@ -151,13 +155,11 @@ pub(super) fn results(args: &ResultsArgs) -> Result<Verdict, Failure> {
                 print_line(&task.to_string())?;
             }
         }
-        warnings.extend(page.warnings);
         cursor = page.next_cursor;
         if cursor.is_none() {
             break;
         }
     }
-    warnings.iter().for_each(|warning| print_warning(&printable(warning)));
     if args.to.is_some() {
         let text = format!("{proofs} of {tasks} tasks have a proof");
         args.service.printer().print(&json!({"tasks": tasks, "proofs": proofs}), |_| text)?;

@@ -1,8 +1,9 @@
 //! `zkpnet usage`: the totals of tasks and CPU time, for bills.
 
-use super::client::{decode, percent_encode};
+use super::client::decode;
 use super::context::{Access, COORDINATOR};
 use super::output::{cell, print_text, table};
+use super::paging::with_query;
 use super::{Failure, Verdict, printable};
 use std::time::Duration;
 use zkpnet_api::{UsageDocument, UsageTotalsResponse};
@@ -78,12 +79,10 @@ pub(super) fn run(args: &UsageArgs) -> Result<Verdict, Failure> {
 impl UsageArgs {
     fn path(&self) -> String {
         let by: Vec<_> = self.by.iter().map(|division| division.name()).collect();
-        let mut path = format!("/api/v1/usage/totals?group_by={}", by.join(","));
         let values = [&self.month, &self.from, &self.to, &self.tenant];
-        for (name, value) in ["month", "from", "to", "tenant"].into_iter().zip(values) {
-            path.extend(value.as_ref().map(|value| format!("&{name}={}", percent_encode(value))));
-        }
-        path
+        let named = ["month", "from", "to", "tenant"].into_iter().zip(values);
+        let given = named.filter_map(|(name, value)| Some((name, value.clone()?)));
+        with_query("/api/v1/usage/totals", [("group_by", by.join(","))], &[], given)
     }
 }
 

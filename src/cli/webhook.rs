@@ -5,7 +5,9 @@ use super::list::label;
 use super::output::{cell, table_of};
 use super::terminal::Consent;
 use super::{Failure, ServiceArgs, Verdict};
+use anyhow::anyhow;
 use serde_json::json;
+use std::collections::BTreeMap;
 use std::time::Duration;
 use zkpnet_api::{
     DeliveryListResponse, MessageResponse, NewWebhookRequest, NewWebhookResponse,
@@ -106,11 +108,16 @@ fn path(id: &str, rest: &str) -> String {
 pub(super) fn run(args: &WebhookArgs) -> Result<Verdict, Failure> {
     match &args.command {
         WebhookCommand::Add(AddArgs { url, on, circuit, meta, service }) => {
+            let labels: BTreeMap<_, _> = meta.iter().cloned().collect();
+            if labels.len() < meta.len() {
+                let reason = "--meta names a label twice; add a webhook for each value";
+                return Err(Failure::Usage(anyhow!(reason)));
+            }
             let body = NewWebhookRequest {
                 url: url.clone(),
                 events: on.clone(),
                 circuit: circuit.clone(),
-                meta: (!meta.is_empty()).then(|| meta.iter().cloned().collect()),
+                meta: (!labels.is_empty()).then_some(labels),
             };
             service.printer().show(&service.post(WEBHOOKS, &body)?, secret)?;
         }

@@ -322,6 +322,8 @@ mod tests {
             include_str!("time_range.rs"),
             include_str!("times.rs"),
             include_str!("steps.rs"),
+            include_str!("circuit_versions.rs"),
+            include_str!("job_summary.rs"),
             include_str!("usage_page.rs"),
             include_str!("words.rs"),
         ] {
