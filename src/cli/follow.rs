@@ -138,7 +138,10 @@ fn describe(task: ExplainResponse) -> String {
         lines.extend(it.started_at.iter().map(|time| step(time, "started")));
         lines.extend(it.ended_at.iter().map(|time| step(time, &outcome(it))));
     }
-    lines.extend(task.ended_at.map(|time| format!("{time}  {}", task.status.0)));
+    if let Some(time) = task.ended_at {
+        lines.push(format!("{time}  {}", task.status.0));
+        lines.push(format!("`zkpnet task get {}` shows its steps, and any error", task.task_id));
+    }
     lines.extend(task.waiting_for.map(|reason| format!("{:12} {}", "waits for", reason.detail)));
     for (ms, what) in [(task.starts_in_ms, "starts in"), (task.ends_in_ms, "ends in")] {
         let rounded = ms.map(|ms| Duration::from_millis(ms.div_ceil(100).saturating_mul(100)));

@@ -91,7 +91,8 @@ struct Column {
     cell: fn(&UsageDocument) -> String,
 }
 
-fn columns(usage: &UsageTotalsResponse, by: &[Division]) -> Vec<Column> {
+/// They do not depend on the rows, so that every month's file has the same ones.
+fn columns(by: &[Division]) -> Vec<Column> {
     let column = |name, cell: fn(&UsageDocument) -> String| Column { name, cell };
     let mut all = Vec::new();
     if by.contains(&Division::Day) {
@@ -99,8 +100,6 @@ fn columns(usage: &UsageTotalsResponse, by: &[Division]) -> Vec<Column> {
     }
     if by.contains(&Division::Tenant) {
         all.push(column("tenant", |row| row.tenant.clone().unwrap_or_default()));
-    }
-    if usage.rows.iter().any(|row| row.tenant_number.is_some()) {
         all.push(column("tenant_number", |row| cell(&row.tenant_number)));
     }
     if by.contains(&Division::Circuit) {
@@ -126,7 +125,7 @@ fn describe(usage: &UsageTotalsResponse, by: &[Division]) -> String {
     if usage.rows.is_empty() {
         return format!("no usage {range}");
     }
-    let columns = columns(usage, by);
+    let columns = columns(by);
     let header: Vec<String> = columns.iter().map(|column| column.name.to_uppercase()).collect();
     let header: Vec<&str> = header.iter().map(String::as_str).collect();
     let mut rows: Vec<_> = usage.rows.iter().map(|row| cells(&columns, row)).collect();
@@ -140,7 +139,7 @@ fn describe(usage: &UsageTotalsResponse, by: &[Division]) -> String {
 
 /// It has no row for the total, so that a spreadsheet can add up a whole column.
 fn csv(usage: &UsageTotalsResponse, by: &[Division]) -> String {
-    let columns = columns(usage, by);
+    let columns = columns(by);
     let header: Vec<&str> = columns.iter().map(|column| column.name).collect();
     let line = |row| cells(&columns, row).iter().map(|cell| csv_cell(cell)).collect::<Vec<_>>();
     let lines = usage.rows.iter().map(|row| line(row).join(","));
@@ -163,8 +162,8 @@ mod tests {
 
     fn usage() -> UsageTotalsResponse {
         let row = json!({
-            "tenant": "shop", "circuit": "-A1:B2", "completed": 3, "failed": 1, "attempts": 5,
-            "failed_attempts": 2, "cpu_ms": 61_007,
+            "tenant": "shop", "tenant_number": 2, "circuit": "-A1:B2", "completed": 3, "failed": 1,
+            "attempts": 5, "failed_attempts": 2, "cpu_ms": 61_007,
         });
         let total = json!({"completed": 3, "cpu_ms": 61_007});
         decode(&json!({"from": "2026-12-01", "to": "2026-12-31", "rows": [row], "total": total}))
@@ -175,8 +174,8 @@ mod tests {
     fn no_cell_of_a_bill_is_a_formula() {
         assert_eq!(
             csv(&usage(), &[Division::Circuit, Division::Tenant]),
-            "tenant,circuit,completed,failed,cancelled,attempts,failed_attempts,cpu_seconds\n\
-             shop,'-A1:B2,3,1,0,5,2,61.007"
+            "tenant,tenant_number,circuit,completed,failed,cancelled,attempts,failed_attempts,cpu_seconds\n\
+             shop,2,'-A1:B2,3,1,0,5,2,61.007"
         );
         assert_eq!(csv_cell("=a,\"b\""), "\"'=a,\"\"b\"\"\"");
     }

@@ -122,6 +122,11 @@ pub enum Rejection {
         .0.name()
     )]
     NoKeyToPin(CircuitId),
+    #[error(
+        "`replace-key` has withdrawn this key; if you do want it back, remove the circuit and add \
+         it again"
+    )]
+    KeyWithdrawn,
 }
 
 impl Rejection {
@@ -157,6 +162,7 @@ impl Rejection {
             Self::BlobLost(_) => "blob_lost",
             Self::TenantBusy { .. } => "tenant_busy",
             Self::OtherKey { .. } | Self::NoKeyToPin(_) => "key_mismatch",
+            Self::KeyWithdrawn => "key_withdrawn",
         }
     }
 }

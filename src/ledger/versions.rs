@@ -34,8 +34,16 @@ impl Ledger {
         {
             return key.as_ref().map_or(Ok(Reply::Done), |key| self.register_circuit(key, effects));
         }
+        // An outdated deployment script would otherwise undo `replace-key`.
+        let is_returning = |key: &Circuit| {
+            self.is_withdrawn(key)
+                && known_key.is_none_or(|known| known.verifying_key != key.verifying_key)
+        };
         match known {
             Some(_) if !replace => return Err(Rejection::CircuitConflict),
+            Some(_) if key.as_ref().is_some_and(is_returning) => {
+                return Err(Rejection::KeyWithdrawn);
+            }
             Some(_) => self.check_replaceable(&new.id)?,
             None => {
                 self.check_count(self.user_circuits.keys(), &new.id, Policy::USER_CIRCUITS_MAX)?;

@@ -73,6 +73,15 @@ pub(crate) async fn read_page(
     let found = state.raft.query(read, Consistency::Linearizable).await.map_err(read_error)?;
     let reason = "not all coordinators run a version that keeps an audit record";
     let mut entries = found.value.ok_or_else(|| Problem::new(ProblemCode::Unavailable, reason))?;
+    if entries.is_empty()
+        && let Some(name) = filter.tenant_name.as_ref().filter(|_| caller.is_operator)
+    {
+        // A deleted tenant is known by its entries. Any other unknown name is a typo.
+        let any = AuditFilter { tenant_name: Some(name.clone()), ..AuditFilter::default() };
+        if state.raft.with_ledger(|ledger| ledger.audit_entries(&any, u64::MAX, 1).is_empty()) {
+            caller.accounts(state).tenant_named(Some(name.as_str())).await?;
+        }
+    }
     let has_more = entries.len() > limit;
     entries.truncate(limit);
     Ok(AuditResponse {

@@ -179,6 +179,7 @@ fn a_withdrawn_key_returns_through_no_version_and_no_tag_of_its_tenant() {
     for (id, first) in all.iter().zip(firsts).take(3) {
         assert_eq!(gone(&world, id, first), Some(Gone::Withdrawn));
         assert_eq!(world.apply(back_to(&world, id, first)).reply, Err(Rejection::CircuitConflict));
+        assert_eq!(world.apply(put(version(id, 1))).reply, Err(Rejection::KeyWithdrawn));
     }
     assert_eq!(current(&world, &id()).version, same_key);
     assert_eq!(gone(&world, &id(), same_key), Some(Gone::Withdrawn));

@@ -160,5 +160,6 @@ fn a_tenant_reads_only_its_own_part_of_the_audit_record() {
     assert_eq!(operator.delete("/api/v1/tenants/audit-a").status, 200);
     assert_eq!(entries(&operator.tenant("audit-a", &json!({})), "").len(), 2);
     assert_eq!(entries(&operator, "tenant=audit-a").len(), 6);
+    assert_eq!(page(&operator, "/audit?tenant=mistyped").status, 404);
     assert!(page(&operator, "/audit?tenant=audit-a").text.contains("&lt;b&gt;old&lt;/b&gt;"));
 }
