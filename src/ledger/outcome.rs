@@ -335,7 +335,8 @@ pub enum Event {
     },
     /// Retention or a request deleted a finished task.
     TaskForgotten(TaskId),
-    /// The outbox has entries, or a sweep would add some, and no other event reports that.
+    /// The outbox has entries, or a sweep would add some, and no other event reports that. It also
+    /// stands for a change of a tenant that may give the scheduler work.
     OutboxChanged,
     /// A message to a webhook is due.
     DeliveriesChanged,

@@ -5,7 +5,9 @@
 
 use super::ids::{CircuitId, KeyId, TenantId, TenantName, UnixMillis};
 use super::index::Usage;
-use super::outcome::{Decision, Effects, LimitedResource, Rejection, Reply, check_limit, require};
+use super::outcome::{
+    Decision, Effects, Event, LimitedResource, Rejection, Reply, check_limit, require,
+};
 use super::record::{ApiKey, Policy, Quota, RecordKey, Tenant};
 use super::state::Ledger;
 
@@ -46,6 +48,10 @@ impl Ledger {
         self.tenants.insert(id, tenant);
         self.update_turn(id);
         effects.touched.insert(RecordKey::Tenant(id));
+        if self.rules.keeps_tenants_apart() && self.usage(id).open_tasks > 0 {
+            // This wakes the scheduler, because the old quota may have held tasks back.
+            effects.events.push(Event::OutboxChanged);
+        }
         Ok(Reply::Done)
     }
 

@@ -100,6 +100,7 @@ const results = await collect(client.results(job, "evm"));
 assert.deepEqual(results.map((result) => result.task_id).reverse(), jobIds);
 const { calldata } = await client.proof(jobIds[1], "evm", { devKey: true });
 assert.equal(results[0].export.calldata, calldata);
+assert(results[0].warnings.length > 0);
 assert.equal((await client.waitAll(jobIds, { format: "evm" })).tasks[1].export.calldata, calldata);
 assert.equal((await client.cancelTasks(job)).skipped, 2);
 await assert.rejects(client.deleteTasks({ ...job, part: undefined }), TypeError);

@@ -104,6 +104,7 @@ def a_job_is_awaited_read_and_deleted(client: zkpnet.Client) -> None:
     assert client.wait_tasks(job)["completed"] == 2
     results = list(client.results(job, "evm"))
     assert [task["task_id"] for task in results] == ids[::-1]
+    assert results[0]["warnings"]
     assert results[0]["export"]["calldata"] == client.proof(ids[1], "evm", dev_key=True)["calldata"]
     assert client.wait_all(ids, format="evm")["tasks"][1]["export"] == results[0]["export"]
     assert client.cancel_tasks(job)["skipped"] == 2

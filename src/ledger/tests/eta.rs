@@ -78,4 +78,6 @@ fn a_task_that_waits_for_its_tenants_quota_says_so() {
     let found = outlook(&world, waiting, 2);
     assert_eq!(found.waiting_for, Some(WaitingFor::Quota { running_max: 1 }));
     assert_eq!((found.tasks_ahead, found.starts_in_ms), (Some(0), None));
+    let lift = Command::SetQuota { tenant: TenantId::DEFAULT, quota: Quota::default() };
+    assert_eq!(world.apply(lift).events, [Event::OutboxChanged], "this wakes the scheduler");
 }
