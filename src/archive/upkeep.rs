@@ -68,11 +68,16 @@ impl ArchiveStore {
             }
             let status = status.as_str();
             let aged = retention::aged(&count(&transaction, status).await?, rule.age, own, now_ms);
-            removed += delete(&transaction, status, &aged, rows_max - removed).await?;
+            // This also runs without old tasks, so that health reports a missing right at once.
+            if rule.age.is_some() || !aged.is_empty() {
+                removed += delete(&transaction, status, &aged, rows_max - removed).await?;
+            }
             if let Some(limit) = rule.count {
                 let counts = count(&transaction, status).await?;
                 let surplus = retention::surplus(&counts, limit, rows_max - removed);
-                removed += delete(&transaction, status, &surplus, rows_max - removed).await?;
+                if !surplus.is_empty() {
+                    removed += delete(&transaction, status, &surplus, rows_max - removed).await?;
+                }
             }
         }
         transaction.commit().await.map_err(failed)?;
@@ -95,9 +100,6 @@ async fn delete(
     spans: &[Span],
     rows_max: i64,
 ) -> Result<i64, ArchiveError> {
-    if spans.is_empty() {
-        return Ok(0);
-    }
     let statement = "DELETE FROM tasks WHERE id = ANY(ARRAY(SELECT ended.id \
         FROM unnest($2::bigint[], $3::bigint[], $4::bigint[], $5::bigint[]) \
         AS span (tenant, since_ms, before_ms, rows_max), \
