@@ -18,7 +18,7 @@ fn names<'a>(pages: impl IntoIterator<Item = &'a str>) -> BTreeSet<String> {
 
 /// The test cluster has no certificates and no bucket, so it lacks their metrics.
 fn is_expected(metric: &&Metric) -> bool {
-    !matches!(metric.only_with, Some("TLS" | "a bucket"))
+    !matches!(metric.only_with, Some("TLS" | "a bucket" | "dedicated workers"))
 }
 
 /// One test has all these checks, because its cluster takes seconds to start.
