@@ -102,6 +102,7 @@ pub(super) enum SubmitStatus {
                     description = "Present if an earlier request has created the task")
             )),
         (status = 400, description = "A field is wrong; nothing is stored"),
+        (status = 409, description = "The circuit lacks the `verifying_key` that was named"),
         (status = 422, description = "The idempotency key was used for another request"),
         (status = 429, description = "A limit or the tenant's quota is reached; nothing is stored"),
         (status = 503, description = "Try again, or `outcome_unknown`: it may have been taken")
