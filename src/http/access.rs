@@ -190,7 +190,7 @@ impl Caller {
         circuit_of(self.tenant, name)
     }
 
-    /// Who has sent the request, as tasks remember it.
+    /// The request's sender, as tasks remember it.
     pub(super) fn id(self, request: &HttpRequest, state: &AppState) -> CallerId {
         match self.key {
             Some(key) => CallerId::Key(key),

@@ -1,4 +1,4 @@
-//! Who has sent a request, as tasks and other records remember it.
+//! The sender of a request, as tasks and other records remember it.
 
 use super::ids::KeyId;
 use serde::{Deserialize, Serialize};

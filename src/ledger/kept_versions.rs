@@ -1,7 +1,7 @@
 //! The replaced versions whose files and keys stay, so that their circuit can go back to them.
 //!
 //! They count against their tenant's quota, but yield to whatever else it stores. So they never
-//! cause a refusal, and nobody has to delete them.
+//! cause a refusal, and need no manual deletion.
 
 use super::blob_records::{KeyReport, PreparationState};
 use super::command::{BlobCommand, Command, PreparationCommand};

@@ -82,7 +82,7 @@ impl Restriction {
             && (self.circuits.iter().any(fits) || is_listed && self.circuits.is_empty())
     }
 
-    /// Whether it allows the circuit's tasks, whoever has submitted them. That holds only for
+    /// Whether it allows the circuit's tasks from any tenant. That holds only for
     /// built-in circuits and those of the operators. Otherwise any tenant could reach the worker,
     /// by choosing the name.
     #[must_use]

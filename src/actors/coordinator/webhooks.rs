@@ -47,7 +47,7 @@ const RETRY_PAUSE: Duration = Duration::from_millis(200);
 const SLEEP_MAX: Duration = Duration::from_secs(60);
 const SECRET_BYTES: usize = 32;
 
-/// Whom the sender may call.
+/// The addresses that the sender may call.
 pub struct Receivers {
     /// Trusted in addition to those of browsers.
     pub authorities: Option<Authorities>,

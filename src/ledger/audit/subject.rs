@@ -1,6 +1,6 @@
 //! Which commands are audited, and what each of them can change.
 //!
-//! The matches name every variant, so that whoever adds a command must decide about it here.
+//! The matches name every variant, so a new command needs a decision here.
 
 use crate::command::{BlobCommand, Command, PreparationCommand};
 use crate::digest::Digest;

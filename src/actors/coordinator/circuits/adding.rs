@@ -90,7 +90,7 @@ impl CircuitService {
                 return Ok(Step::Done(view));
             }
             let service = self.acting_for(owner_of(request.id()));
-            // The cluster adds a built-in circuit by itself, for whoever submits the first task.
+            // The cluster adds a built-in circuit by itself, when its first task arrives.
             let is_built_in =
                 matches!(&request, Request::Circuit(new, _) if built_in_with(&new.id).is_some());
             let author = current_author().filter(|_| !is_built_in);

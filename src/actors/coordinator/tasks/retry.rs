@@ -25,7 +25,7 @@ pub struct Retry {
     pub tenant: TenantId,
     pub task: TaskId,
     pub idempotency_key: Option<IdempotencyKey>,
-    /// Who asks. The new task records this caller, and not that of the failed one.
+    /// The sender of the request. The new task records this caller, and not that of the failed one.
     pub submitted_by: CallerId,
 }
 

@@ -1,4 +1,4 @@
-//! What an operator sees of the tenants, and what the audit record tells whom.
+//! What an operator sees of the tenants, and what the audit record shows each role.
 
 use super::*;
 
