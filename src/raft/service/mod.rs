@@ -150,8 +150,9 @@ impl RaftService {
             || (!local.stores.ledger.rules().is_served() && !self.inner.proposals.is_closed())
         {
             // No majority would confirm it in time, another node is about to lead, or this one has
-            // yet to raise the rules.
-            return Err(ProposeError::NotLeader { leader: None });
+            // yet to raise the rules. A new follower may know its leader before it has those rules.
+            let leader = local.status().leader.filter(|leader| leader.id != local.node);
+            return Err(ProposeError::NotLeader { leader });
         }
         let room = local.proposal_room.reserve(bytes).ok_or(ProposeError::Overloaded)?;
         Ok((bytes, room))
