@@ -55,5 +55,6 @@ jobs:
         with:
           persist-credentials: false
       - run: scripts/ci/on-github.sh cargo build --release --locked
-      - run: scripts/ci/speed.sh target/release/zkpnet | tee -a "$GITHUB_STEP_SUMMARY"
+      - run: cargo install --locked --git https://github.com/iden3/circom --tag v2.2.3 circom
+      - run: benches/features/run.py --zkpnet target/release/zkpnet | tee -a "$GITHUB_STEP_SUMMARY"
         shell: bash

@@ -1,4 +1,4 @@
-//! The Rust library's caller for `benches/provers/libraries.py`, which describes the protocol.
+//! The Rust library's caller for `benches/features/callers.py`, which describes the protocol.
 
 use std::path::PathBuf;
 use std::{env, fs, io};

@@ -241,7 +241,7 @@ fn the_linters_report_faults_in_new_files_and_leave_old_files_and_fixtures_alone
         ("clients/js/index.js", untyped_js),
         ("clients/js/imports_old.js", "export { same } from './index.js';\n"),
         ("clients/js/package.json", r#"{"type": "module"}"#),
-        ("benches/chain_circuit.py", "import os\n"),
+        ("clients/python/zkpnet/errors.py", "import os\n"),
         ("tests/fixtures/data.py", "import os\n"),
         ("tests/untyped.js", untyped_js),
         ("tests/untyped.py", untyped_py),
