@@ -17,6 +17,8 @@ from measure import ENVIRONMENT, PATIENCE_SECONDS, POLL_SECONDS, Cost, Failure, 
 CIRCUIT = "measured"
 HOST = "127.0.0.1"
 PROVE = f"/api/v1/circuits/{CIRCUIT}/prove"
+PRELOADED = "merkle-poseidon-4"
+"""New nodes make and load this circuit's key, which must not count for a row."""
 
 
 class Cluster:
@@ -73,17 +75,30 @@ class Cluster:
             with (self.home / f"{name}.log").open("w") as log:
                 words: Words = [self.zkpnet, name.partition("-")[0]]
                 self.processes[name] = subprocess.Popen(words, env=environment, stdout=log, stderr=log)
-        deadline = time.monotonic() + PATIENCE_SECONDS
         for name in names:
-            while not self.is_ready(name):
-                if time.monotonic() > deadline or self.processes[name].poll() is not None:
-                    raise Failure(f"the {name} does not start:\n{(self.home / f'{name}.log').read_text()[-2000:]}")
-                time.sleep(POLL_SECONDS)
+            self.wait_for(name, partial(self.is_ready, name))
+        return self
+
+    def log(self, name: str) -> str:
+        return (self.home / f"{name}.log").read_text()
+
+    def wait_for(self, name: str, has_started: Callable[[], bool]) -> None:
+        deadline = time.monotonic() + PATIENCE_SECONDS
+        while not has_started():
+            if time.monotonic() > deadline or self.processes[name].poll() is not None:
+                raise Failure(f"the {name} does not start:\n{self.log(name)[-2000:]}")
+            time.sleep(POLL_SECONDS)
+
+    def start_coordinators(self) -> "Cluster":
+        self.start(*self.coordinators)
+        self.wait_for(self.entrance, lambda: self.requests(f"/api/v1/circuits/{PRELOADED}")[0]["has_key"])
+        when_idle(self.pids)
         return self
 
     def start_all(self, **worker_settings: str) -> "Cluster":
         """Several coordinators also get a gateway."""
-        self.start(*self.coordinators).start("worker", **worker_settings)
+        self.start_coordinators().start("worker", **worker_settings)
+        self.wait_for("worker", lambda: "preloaded a circuit" in self.log("worker"))
         if len(self.coordinators) > 1:
             self.entrance = "gateway"
             self.start("gateway")

@@ -22,8 +22,8 @@ def batch_for(circuit: Circuit) -> bytes:
 def submissions(circuit: Circuit) -> list[Row]:
     @cache
     def cluster(zkpnet: Path, coordinators: int) -> Cluster:
-        started = Cluster(circuit.bench, zkpnet, coordinators)
-        started.start(*started.coordinators).add(circuit)
+        started = Cluster(circuit.bench, zkpnet, coordinators).start_coordinators()
+        started.add(circuit)
         return started
 
     def batches(zkpnet: Path) -> Cost:
@@ -50,8 +50,8 @@ def submissions(circuit: Circuit) -> list[Row]:
 def ledger(bench: Bench, circuit: Circuit, tasks: int, size: str) -> list[Row]:
     @cache
     def filled(zkpnet: Path) -> Cluster:
-        cluster = Cluster(bench, zkpnet)
-        cluster.start(*cluster.coordinators).add(circuit)
+        cluster = Cluster(bench, zkpnet).start_coordinators()
+        cluster.add(circuit)
         if tasks:
             watched(cluster.pids, partial(cluster.requests, "/api/v1/tasks/batch", batch_for(circuit), tasks // BATCH))
         return cluster

@@ -151,10 +151,10 @@ def when_idle(pids: Callable[[], list[int]]) -> dict[int, float]:
     deadline = time.monotonic() + PATIENCE_SECONDS
     seconds = used(pids())
     while time.monotonic() < deadline:
-        before = sum(seconds.values())
         time.sleep(POLL_SECONDS)
-        seconds |= used(pids())
-        if sum(seconds.values()) - before < IDLE_SHARE * POLL_SECONDS and not any(map(is_runnable, seconds)):
+        before, seconds = seconds, seconds | used(pids())
+        busiest = max(now - before.get(pid, 0) for pid, now in seconds.items())
+        if busiest < IDLE_SHARE * POLL_SECONDS and not any(map(is_runnable, seconds)):
             return seconds
     raise Failure("the processes do not become idle")
 

@@ -70,7 +70,7 @@ def overheads(circuit: Circuit) -> list[Row]:
 
 def large_inputs(bench: Bench, values: int) -> list[Row]:
     circuit, size = bench.chain(1, inputs=values), f"{values * 80 / 1e6:g} MB of JSON"
-    warm = cache(lambda zkpnet: Cluster(bench, zkpnet).start_all().warm_up(circuit, min(circuit.warm_up_proofs(), 3)))
+    warm = cache(lambda zkpnet: Cluster(bench, zkpnet).start_all().warm_up(circuit, min(circuit.warm_up_proofs(), 17)))
     parsing = floor(
         "Python's parsing into integers",
         lambda: circuit.file("input.json").read_bytes(),

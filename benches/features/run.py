@@ -36,7 +36,7 @@ import libraries
 import proofs
 from circuits import REAL, TINY, Bench, Circuit
 from ledger import ledger, submissions
-from measure import INSTRUCTIONS, Cost, Failure, Missing, Row, digest, installed
+from measure import INSTRUCTIONS, Cost, Missing, Row, digest, installed
 from picture import picture
 from report import BASELINE, FAILED, NOT_MEASURED, OURS, PEER, Result, line, tables
 from verification import verification
@@ -71,33 +71,33 @@ def groups(bench: Bench, corpus: list[Circuit], small: Circuit, large: Circuit) 
 def measure(rows: list[Row], programs: dict[str, Path], rounds: int, seconds: float) -> list[Result]:
     sides = [{side: partial(row.turn, program) for side, program in programs.items()} | {PEER: row.peer.turn} for row in rows]
     costs: dict[Turn, list[Cost]] = {turn: [] for turns in sides for turn in turns.values()}
+    names = {turn: f"{title(row)}: {side}" for row, turns in zip(rows, sides, strict=True) for side, turn in turns.items()}
     gaps: dict[Turn, str] = {}
 
-    def take(turn: Turn, name: str) -> None:
+    def take(turn: Turn) -> None:
         try:
             costs[turn].append(turn())
         except Missing as lack:
             gaps[turn] = NOT_MEASURED
-            print(f"{NOT_MEASURED}: {name} needs {lack}", file=sys.stderr)
-        except (Failure, OSError) as error:
+            print(f"{NOT_MEASURED}: {names[turn]} needs {lack}", file=sys.stderr)
+        except Exception as error:  # A long run must not lose its other rows.
             gaps[turn] = FAILED
-            print(f"{FAILED}: {name}: {error}", file=sys.stderr)
+            print(f"{FAILED}: {names[turn]}: {type(error).__name__}: {error}", file=sys.stderr)
 
-    names = {turn: f"{row.feature}, {row.input}, {side}" for row, turns in zip(rows, sides, strict=True) for side, turn in turns.items()}
     # The first round sets the sides up, which does not count for the budget. It begins with zkpnet,
     # because no other side is of use without it.
     for turns in sides:
         for turn in turns.values():
             if not costs[turn] and turn not in gaps and turns[OURS] not in gaps:
-                take(turn, names[turn])
+                take(turn)
     spent = sum(cost.wall_seconds for first in costs.values() for cost in first)
     for number in range(1, rounds):
-        if spent / number * (number + 1) > seconds * len(rows):
+        if spent / number * (number + 1) > seconds * sum(turns[OURS] not in gaps for turns in sides):
             break
         begin = time.monotonic()
         active = [turn for turn in costs if costs[turn] and turn not in gaps]
         for turn in random.Random(number).sample(active, len(active)):
-            take(turn, names[turn])
+            take(turn)
         spent += time.monotonic() - begin
     gaps = {turn: NOT_MEASURED for turn in costs if not costs[turn]} | gaps
     return [

@@ -22,8 +22,8 @@ def verification(circuit: Circuit, size: str) -> list[Row]:
 
     @cache
     def cluster(zkpnet: Path) -> Cluster:
-        started = Cluster(bench, zkpnet)
-        started.start(*started.coordinators).add(circuit)
+        started = Cluster(bench, zkpnet).start_coordinators()
+        started.add(circuit)
         return started
 
     @cache
