@@ -78,8 +78,8 @@ class Bench:
 
         def words() -> Words:
             if step == 0:
-                return ["ptn", curve, str(power)]
-            return ["pt2" if step == 3 else "ptc", self.powers(power, step - 1, curve)]
+                return ["powersoftau", "new", curve, str(power)]
+            return ["powersoftau", *(["prepare", "phase2"] if step == 3 else ["contribute"]), self.powers(power, step - 1, curve)]
 
         return self.output(f"{curve}-{power}-{step}.ptau", words)
 
@@ -143,7 +143,8 @@ class Circuit:
 
     def warm_up_proofs(self) -> int:
         """Larger circuits get no tables."""
-        return min(self.bench.sizes.warm_up_proofs, 3) if self.constraints > 1 << 16 else self.bench.sizes.warm_up_proofs
+        proofs = self.bench.sizes.warm_up_proofs
+        return min(proofs, 3) if self.constraints > 1 << 16 else proofs
 
     def check_files(self, folder: Path, key: Path | None = None) -> None:
         """`proof.json` must be valid for `public.json`, which must have the witness's public signals."""

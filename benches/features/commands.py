@@ -133,15 +133,19 @@ def ceremony(bench: Bench, constraints: int, is_small: bool) -> list[Row]:
     def origin() -> Words:
         return [circuit.file("circuit.r1cs"), powers(3)]
 
+    def check_key(folder: Path) -> None:
+        run([bench.zkpnet, "zkey", "verify", *origin(), "out"], folder)
+
+    check_powers = partial(run, [bench.zkpnet, "powersoftau", "verify", "out"])
     fresh = first("powersoftau new", lambda: ["bn128", str(power), "out"], same(digest))
     return [
         fresh if is_small else replace(fresh, peer=hashing(lambda: [powers(0)])),
         # The first contribution has equal points, which is not typical.
-        first("powersoftau contribute", lambda: [powers(1), "out"], partial(run, [bench.zkpnet, "ptv", "out"])),
+        first("powersoftau contribute", lambda: [powers(1), "out"], check_powers),
         first("powersoftau verify", lambda: [powers(2)], succeeds),
         first("powersoftau prepare phase2", lambda: [powers(2), "out"], same(digest)),
         second("groth16 setup", lambda: [*origin(), "out"], same(digest)),
-        second("zkey contribute", lambda: [initial(), "out"], lambda folder: run([bench.zkpnet, "zkv", *origin(), "out"], folder)),
+        second("zkey contribute", lambda: [initial(), "out"], check_key),
         second("zkey verify", lambda: [*origin(), key()], succeeds),
         offline(bench, FILES, circuit.name, is_small, "zkey export json", lambda: [key(), "out"], same(parsed)),
     ]

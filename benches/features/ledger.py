@@ -2,6 +2,7 @@
 
 import json
 from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
 from functools import cache, partial
 from pathlib import Path
 
@@ -89,8 +90,11 @@ def ledger(bench: Bench, circuit: Circuit, tasks: int, size: str) -> list[Row]:
         check(cluster)
         return cost
 
-    hashed = hashing(lambda: [backup(bench.zkpnet)])
-    verified = Peer("`backup verify`", lambda: command([bench.zkpnet, "cluster", "backup", "verify", backup(bench.zkpnet)], succeeds))
+    def verify() -> Cost:
+        return command([bench.zkpnet, "cluster", "backup", "verify", backup(bench.zkpnet)], succeeds)
+
+    hashed = replace(hashing(lambda: [backup(bench.zkpnet)]), name="SHA-256 of the backup")
+    verified = Peer("`backup verify`", verify)
     return [
         *([Row(LEDGER, "`task list --all`", size, lambda zkpnet: listing(filled(zkpnet)), hashed)] if tasks else []),
         Row(LEDGER, "`cluster backup`", size, back_up, hashed),

@@ -70,13 +70,15 @@ def overheads(circuit: Circuit) -> list[Row]:
 
 def large_inputs(bench: Bench, values: int) -> list[Row]:
     circuit, size = bench.chain(1, inputs=values), f"{values * 80 / 1e6:g} MB of JSON"
+    # The service interprets a generator for its first 16 witnesses.
     warm = cache(lambda zkpnet: Cluster(bench, zkpnet).start_all().warm_up(circuit, min(circuit.warm_up_proofs(), 17)))
     parsing = floor(
         "Python's parsing into integers",
         lambda: circuit.file("input.json").read_bytes(),
         lambda text: list(map(int, json.loads(text)["hidden"])),
     )
-    return [Row(TASKS, "HTTP", size, lambda zkpnet: warm(zkpnet).task(circuit), parsing), *interfaces(circuit, size, warm, parsing)]
+    by_http = Row(TASKS, "HTTP", size, lambda zkpnet: warm(zkpnet).task(circuit), parsing)
+    return [by_http, *interfaces(circuit, size, warm, parsing)]
 
 
 def serial_parts(circuit: Circuit) -> list[Row]:

@@ -100,7 +100,8 @@ def by_circuit(results: list[Result]) -> list[str]:
             rows.append([name, peer, *(cell(found[feature]) if feature in found else "" for feature in features)])
         for name, figures in (("median", summary(results, side, median)), ("worst case", summary(results, side, max))):
             if figures:
-                rows.append([f"**{name}**", "", *(figure(figures[feature]) if feature in figures else "" for feature in features)])
+                cells = (figure(figures[feature]) if feature in figures else "" for feature in features)
+                rows.append([f"**{name}**", "", *cells])
         return markdown(f"{PROOFS}: {title}", ["circuit, constraints", results[0].peer, *features], rows)
 
     def measured(cell: Callable[[Result], str]) -> Callable[[Result], str]:

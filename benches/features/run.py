@@ -23,6 +23,7 @@ import os
 import platform
 import random
 import re
+import signal
 import sys
 import tempfile
 import time
@@ -189,6 +190,8 @@ def measure_all(options: argparse.Namespace, scratch: Path, results: Path) -> No
 
 def main() -> None:
     options = command_line()
+    # The nodes and callers must end too.
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit("stopped"))
     with tempfile.TemporaryDirectory() as scratch:
         tempfile.tempdir = scratch
         file = options.results or Path(scratch, "results")

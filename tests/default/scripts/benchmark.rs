@@ -61,8 +61,7 @@ fn the_benchmark_generates_its_other_inputs_with_circom() {
     let folder = folder_with_a_circuit();
     let rows = "HTTP: .*JSON|restore: .*tasks|zkey (convert|verify)|phase2|graph";
     let tables = said_with(0, &benchmark(folder.path(), &["age", "--rows", rows]));
-    let (_, tables) = tables.split_once("### ").unwrap();
-    let measured = tables.lines().filter(|line| line.ends_with("| 1 |"));
+    let measured = tables.lines().filter(|line| line.starts_with('|') && line.ends_with("| 1 |"));
     assert_eq!(measured.count(), 6, "{tables}");
 }
 
