@@ -68,7 +68,9 @@ def witnesses(circuit: Circuit) -> list[Row]:
         require(digest(folder / "out.wtns") == digest(circuit.folder / "witness.wtns"), "the witness is wrong")
 
     def in_node() -> Cost:
-        # circom writes the same calculator beside every .wasm.
+        # circom writes the same calculator beside every .wasm, but its first versions lack this function.
+        if b"getInputSignalSize" not in circuit.file("circuit.wasm").read_bytes():
+            raise Missing("a .wasm of a newer circom")
         return command([installed("node"), circuit.bench.chain(1).file("circuit_js/generate_witness.js"), *files()], check)
 
     node = Peer("circom's calculator in Node.js", in_node)
