@@ -139,22 +139,25 @@ def used(pids: list[int]) -> dict[int, float]:
     return seconds
 
 
-def is_runnable(pid: int) -> bool:
-    with suppress(OSError):
-        states = (file.read_bytes().rpartition(b") ")[2][:1] for file in Path(f"/proc/{pid}/task").glob("*/stat"))
-        return b"R" in states
-    return False
+def runnable_threads(pids: list[int]) -> set[Path]:
+    found = set()
+    for pid in pids:
+        with suppress(OSError):
+            found |= {file for file in Path(f"/proc/{pid}/task").glob("*/stat") if b") R " in file.read_bytes()}
+    return found
 
 
 def when_idle(pids: Callable[[], list[int]]) -> dict[int, float]:
     """Each process's CPU time, once all rest. Work after a response, such as compiling, must count too."""
     deadline = time.monotonic() + PATIENCE_SECONDS
-    seconds = used(pids())
+    seconds, threads = used(pids()), runnable_threads(pids())
     while time.monotonic() < deadline:
         time.sleep(POLL_SECONDS)
         before, seconds = seconds, seconds | used(pids())
         busiest = max(now - before.get(pid, 0) for pid, now in seconds.items())
-        if busiest < IDLE_SHARE * POLL_SECONDS and not any(map(is_runnable, seconds)):
+        # On a busy machine, a thread with work may get no CPU time at all. It then stays runnable.
+        earlier, threads = threads, runnable_threads(pids())
+        if busiest < IDLE_SHARE * POLL_SECONDS and not earlier & threads:
             return seconds
     raise Failure("the processes do not become idle")
 
