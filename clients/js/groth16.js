@@ -9,6 +9,7 @@
 
 import { snarkjsKey, snarkjsProof, snarkjsSignals } from "./forms.js";
 import { checkedKey } from "./keys.js";
+import { msm } from "./msm.js";
 import { known } from "./options.js";
 
 /** Reads a number. Each has only one valid form, so that texts can be compared. */
@@ -264,8 +265,7 @@ export function verifyProof(givenKey, givenSignals, givenProof, options) {
   const isInGroups = [a, c].every((it) => curve.isInGroup(it, curve.b)) && curve.isInGroup(b, curve.twistedB);
   if (!isInGroups || factors.length + 1 !== bases.length) return false;
 
-  const parts = factors.map((factor, n) => curve.multiply(bases[n + 1], factor));
-  const sum = parts.reduce((total, part) => curve.add(total, part), bases[0]);
+  const sum = msm(curve, bases, [1n, ...factors]);
   // The proof is valid if e(a, b) = e(alpha, beta) · e(sum, gamma) · e(c, delta).
   const pairs = [[curve.opposite(a), b], [alpha, beta], [c, delta]];
   return curve.isOne(sum ? [...pairs, [sum, gamma]] : pairs);

@@ -18,6 +18,7 @@ from .curves import coordinate as coordinate
 from .curves import number as number
 from .forms import JsonFile, snarkjs_key, snarkjs_proof, snarkjs_signals
 from .keys import checked_key
+from .msm import msm
 
 _CURVES = {"bn128": BN254, "bls12381": BLS12_381}
 
@@ -59,9 +60,7 @@ def verify_proof(
     if not is_in_groups or len(factors) + 1 != len(bases):
         return False
 
-    public: Point | None = bases[0]
-    for base, factor in zip(bases[1:], factors, strict=True):
-        public = curve.add(public, curve.multiply(base, factor))
+    public = msm(curve, bases, [1, *factors])
     # The proof is valid if e(a, b) = e(alpha, beta) · e(public, gamma) · e(c, delta).
     pairs = [(curve.opposite(a), b), (alpha, beta), (c, delta)]
     return curve.is_one(pairs if public is None else [*pairs, (public, gamma)])
