@@ -6,7 +6,11 @@ mod tests {
     use std::fs;
 
     /// Messages that contain a witness. `src/rpc/wire.rs` gives them a `Debug` that hides it.
-    const SECRET: [&str; 2] = [".zkpnet.worker.v1.MerkleWitness", ".zkpnet.worker.v1.UserInput"];
+    const SECRET: [&str; 3] = [
+        ".zkpnet.worker.v1.MerkleWitness",
+        ".zkpnet.worker.v1.UserInput",
+        ".zkpnet.worker.v1.WitnessPiece",
+    ];
 
     #[test]
     #[ignore = "belongs to the system tier"]
@@ -15,7 +19,8 @@ mod tests {
         let contract = protox::compile(["zkpnet/worker/v1/worker.proto"], [&proto]).unwrap();
         let folder = tempfile::tempdir().unwrap();
         let generator = tonic_prost_build::configure().skip_debug(SECRET).out_dir(folder.path());
-        generator.compile_fds(contract).unwrap();
+        // These values are then not copied out of the connection's buffer.
+        generator.bytes(".zkpnet.worker.v1.WitnessPiece.values").compile_fds(contract).unwrap();
         let generated = fs::read_to_string(folder.path().join("zkpnet.worker.v1.rs")).unwrap();
         let committed = proto.join("zkpnet/worker/v1/worker.rs");
         if std::env::var_os("REGENERATE").is_some() {

@@ -8,10 +8,12 @@ use super::circom::{
 use super::{
     CheckedProof, CircuitInput, MemoryBound, PhaseTimes, ProveError, ProvingKey, Stop, catalog,
 };
+use std::borrow::Cow;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
-use zkpnet_circom::{Curve, Witness};
+use zkpnet_circom::Curve;
+pub use zkpnet_circom::Witness;
 use zkpnet_groth16::circom::Prover;
 pub use zkpnet_groth16::circom::Shortcuts;
 use zkpnet_ledger::Digest;
@@ -130,7 +132,7 @@ pub enum LoadedCircuit {
 pub enum Witnessed<'a> {
     /// The proof computes the witness itself, which takes milliseconds.
     Bellman(&'a ProvingKey, &'a CircuitInput),
-    Zkey(&'a Circuit, Witness),
+    Zkey(&'a Circuit, Cow<'a, Witness>),
     External(&'a ExternalProver, Witness),
 }
 
@@ -252,6 +254,15 @@ impl LoadedCircuit {
         }
     }
 
+    /// Takes a witness that is computed already. `None` if the proof computes its own.
+    pub fn with_witness<'a>(&'a self, witness: &'a Witness) -> Option<Witnessed<'a>> {
+        match self {
+            Self::Bellman(_) => None,
+            Self::Zkey(prover) => Some(Witnessed::Zkey(prover, Cow::Borrowed(witness))),
+            Self::External(prover) => Some(Witnessed::External(prover, witness.clone())),
+        }
+    }
+
     /// Computes the witness, which needs only one thread. `large` is the content of the file that
     /// the input refers to. `programs` are those for which the circuit was loaded.
     pub fn witness<'a>(
@@ -265,7 +276,9 @@ impl LoadedCircuit {
         let witness_of = |calculator| programs.witness::<ProofError>(calculator, inputs, stop);
         Ok(match self {
             Self::Bellman(key) => Witnessed::Bellman(key, input),
-            Self::Zkey(prover) => Witnessed::Zkey(prover, witness_of(prover.calculator())?),
+            Self::Zkey(prover) => {
+                Witnessed::Zkey(prover, Cow::Owned(witness_of(prover.calculator())?))
+            }
             Self::External(prover) => Witnessed::External(prover, witness_of(prover.calculator())?),
         })
     }

@@ -28,7 +28,8 @@ use tonic::{Code, Request, Status, Streaming};
 use zeroize::Zeroizing;
 use zkpnet_actors::coordinator::circuits::{PreparationCall, PreparationReply};
 use zkpnet_actors::coordinator::worker_registry::{
-    Drain, Heartbeat, Notice, Order, Register, Registered, Report, WorkerLink, WorkerStanding,
+    Drain, FetchWitness, Heartbeat, Notice, Order, Register, Registered, Report, WorkerLink,
+    WorkerStanding,
 };
 use zkpnet_actors::worker::preparer::PreparationLink;
 use zkpnet_actors::worker::prover_pool::{CurrentCircuit, FetchError, Held, KeySource};
@@ -36,6 +37,7 @@ use zkpnet_actors::worker::session::{CallError, Coordinator};
 use zkpnet_base::client::Addresses;
 use zkpnet_base::tls::{ClusterToken, TlsMaterial};
 use zkpnet_ledger::{BlobId, BlobKind, Digest, Incarnation, TenantId, WorkerId};
+use zkpnet_proof::circuit::Witness;
 use zkpnet_store::bucket::{DownloadError, Downloader};
 use zkpnet_store::{FileError, Store};
 
@@ -45,6 +47,8 @@ const REGISTER_LIMIT: Duration = Duration::from_secs(5);
 const HEARTBEAT_LIMIT: Duration = Duration::from_secs(3);
 /// How long a report may take. It needs a check and a quorum.
 const REPORT_LIMIT: Duration = Duration::from_secs(15);
+/// How long the leader's witness may take to arrive. Most take less time to compute.
+const WITNESS_LIMIT: Duration = Duration::from_secs(2);
 /// How long a call about a preparation may take. After the last piece, the leader reads all points.
 const PREPARE_LIMIT: Duration = Duration::from_secs(120);
 /// How long a coordinator may take to begin to send a key.
@@ -549,6 +553,22 @@ impl Coordinator for RemoteCoordinator {
             let message = self.0.request(wire::report_message(&report));
             let call = async |mut client: WorkerClient<Channel>| client.report(message).await;
             self.0.call(REPORT_LIMIT, call).await.map(|_| ())
+        })
+    }
+
+    fn witness(&self, request: FetchWitness) -> BoxFuture<'_, Option<Arc<Witness>>> {
+        // A failure is no reason to leave the coordinator.
+        let mut client = client(&self.0.current.lock().channel);
+        let message = self.0.request(wire::witness::request_message(&request));
+        let fetch = async move {
+            wire::witness::collect(client.fetch_witness(message).await.ok()?.into_inner()).await
+        };
+        Box::pin(async move {
+            let witness = tokio::time::timeout(WITNESS_LIMIT, fetch).await.ok().flatten();
+            if witness.is_none() {
+                tracing::info!(task = %request.task, "computes a witness that the leader did not send in time");
+            }
+            witness
         })
     }
 

@@ -264,6 +264,7 @@ fn other_cluster(own: &str) -> Status {
 impl Worker for Service {
     type WorkStream = BoxStream<'static, Result<proto::Order, Status>>;
     type FetchKeyStream = KeyPieces;
+    type FetchWitnessStream = BoxStream<'static, Result<proto::WitnessPiece, Status>>;
 
     async fn work(
         &self,
@@ -394,5 +395,20 @@ impl Worker for Service {
             ledger.circuits().chain(ledger.former_keys()).find(is_key).cloned()
         });
         Ok(Response::new(self.keys.answer(digest, key, &request).await?))
+    }
+
+    async fn fetch_witness(
+        &self,
+        request: Request<proto::FetchWitnessRequest>,
+    ) -> Result<Response<Self::FetchWitnessStream>, Status> {
+        let request = wire::witness::request(&self.admit(request)?)?;
+        let held = self.registry.take_witness(&request);
+        let held = held.ok_or_else(|| Status::aborted("there is no witness for this lease"))?;
+        let pieces = wire::witness::pieces(&held.witness).map(move |piece| {
+            // The witness counts against the leader's memory until it is sent.
+            let _held = &held;
+            Ok(piece)
+        });
+        Ok(Response::new(futures_util::stream::iter(pieces).boxed()))
     }
 }

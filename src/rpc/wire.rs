@@ -2,6 +2,7 @@
 //! fields are refused here. The error contains the field's name and never its value.
 
 pub(super) mod preparation;
+pub(super) mod witness;
 
 use super::worker_text::shown;
 use std::collections::BTreeSet;
@@ -430,6 +431,7 @@ fn assignment_message(assignment: &Assignment) -> proto::Assignment {
         proving_key: assignment.proving_key.0.to_vec(),
         constraints: assignment.constraints.map(|digest| digest.0.to_vec()).unwrap_or_default(),
         input: Some(input),
+        witness: assignment.witness.as_ref().map(witness::offer_message),
         traceparent: traceparent(assignment.trace),
         points: points.map(|points| points.0.to_vec()).unwrap_or_default(),
         defers_check: shortcuts.defers_check,
@@ -461,6 +463,7 @@ pub(super) fn assignment(message: proto::Assignment) -> Result<Assignment, Statu
         proving_key: digest(&message.proving_key, "proving_key")?,
         constraints: digest(&message.constraints, "constraints").ok(),
         input,
+        witness: message.witness.and_then(witness::offer),
         hints: Hints {
             points: digest(&message.points, "points").ok(),
             shortcuts: Shortcuts {
@@ -505,6 +508,7 @@ mod tests {
             proving_key: Digest([9; 32]),
             constraints: Some(Digest([8; 32])),
             input: CircuitInput::MerklePoseidon(witness),
+            witness: None,
             hints: Hints::default(),
             trace: TraceContext::parse(b"00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01"),
         }

@@ -188,7 +188,8 @@ impl Intake<'_> {
         span: TraceContext,
     ) -> Result<Stored<BatchReceipt>, BatchRefusal> {
         let has_key = |place: usize| batch.requests[place].idempotency_key.is_some();
-        let all = self.check_all(self.client(batch.requests.len() > 1), batch, earlier).await?;
+        let mut all = self.check_all(self.client(batch.requests.len() > 1), batch, earlier).await?;
+        let witnesses: Vec<_> = all.iter_mut().filter_map(|new| new.witness.take()).collect();
         // The requests that share the key of the batch come first, and the first one holds it.
         let mut all: Vec<(usize, CheckedRequest)> = all.into_iter().enumerate().collect();
         all.sort_by_key(|(place, _)| has_key(*place));
@@ -210,6 +211,7 @@ impl Intake<'_> {
         let ids: Vec<TaskId> = sent.iter().map(|(_, id)| *id).collect();
         let stored = traced(&ids, span, submit).await;
         Ok(stored.map_err(refusal)?.map(|accepted| {
+            witnesses.into_iter().for_each(|witness| witness.keep_if_among(&accepted.tasks));
             let mut tasks: Vec<_> = sent.iter().zip(accepted.tasks).collect();
             tasks.sort();
             let tasks = tasks.into_iter().map(|((_, id), task)| (task, task != *id)).collect();
@@ -304,7 +306,9 @@ impl Intake<'_> {
         self.require_current().await?;
         let (input, public_inputs) = (found.input, found.public_inputs);
         let new = new(Statement::User { circuit, input, public_inputs });
-        Ok((CheckedRequest { checked: Some(found.checked), digest, ..new }, cpu_time))
+        let hold = |witness| self.tasks.witnesses().hold(self.tenant, new.id, witness);
+        let witness = found.witness.and_then(hold);
+        Ok((CheckedRequest { checked: Some(found.checked), digest, witness, ..new }, cpu_time))
     }
 
     /// An outdated ledger may not tell that a circuit keeps no inputs, and the log would get them.

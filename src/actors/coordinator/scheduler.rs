@@ -12,7 +12,7 @@ use super::raft_node::{
     Committed, Completeness, Decided, Leadership, LeadershipChanged, RaftNodeHandle, Subscriber,
     TakeDecision, leading_term,
 };
-use super::worker_registry::WorkerRegistryHandle;
+use super::worker_registry::{Witnesses, WorkerRegistryHandle};
 use crate::runtime::{Address, AskError, Supervised, SupervisorHandle};
 use actix::{Actor, ActorFutureExt, AsyncContext, Context, Handler, Message, SpawnHandle};
 use futures_util::future::{join, join_all};
@@ -81,6 +81,10 @@ impl SchedulerHandle {
             hand_out(&registry, decided, placement, Some(waited));
         });
         Some((command, take))
+    }
+
+    pub(super) const fn witnesses(&self) -> &Witnesses {
+        self.registry.witnesses()
     }
 
     /// Whether the scheduler assumes that this node leads.

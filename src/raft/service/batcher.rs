@@ -20,10 +20,9 @@ use zkpnet_base::telemetry::table;
 use zkpnet_ledger::stored::LogCommand;
 use zkpnet_ledger::{Command, LogIndex, Rejection, Reply, Term};
 
-/// How long a delayable command waits for others to share its log entry. A busy worker starts its
-/// next proof when the previous one has ended. The result of the previous proof follows after its
-/// verification, which takes some two milliseconds.
-const PATIENCE: Duration = Duration::from_millis(5);
+/// How long a delayable command waits for others to share its log entry. A small proof ends within
+/// this time, so its start costs no fsync of its own.
+const PATIENCE: Duration = Duration::from_millis(20);
 
 /// A command that a majority has stored and this node has applied.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -59,8 +58,7 @@ pub(super) struct Responder {
 
 impl Proposal {
     /// Whether the command may wait for others. That is true for the start of an attempt: neither
-    /// the worker nor the client waits for it. The worker reports its result later, and no proof
-    /// takes so short a time.
+    /// the worker nor the client waits for it.
     const fn is_patient(&self) -> bool {
         matches!(self.command, LogCommand::Current(Command::StartAttempt { .. }))
     }

@@ -102,6 +102,7 @@ impl CircuitNode {
             proving_key,
             constraints,
             input,
+            witness: None,
             hints: Default::default(),
             stop: Stop::new(),
         };

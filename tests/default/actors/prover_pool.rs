@@ -87,6 +87,7 @@ fn prove_request() -> Prove {
         proving_key: Digest([9; 32]),
         constraints: None,
         input,
+        witness: None,
         hints: Default::default(),
         stop: Stop::new(),
     }

@@ -127,6 +127,7 @@ async fn a_print_of_what_carries_an_input_does_not_show_it() {
             proving_key,
             constraints,
             input,
+            witness: None,
             hints: Default::default(),
             stop: Stop::new()
         }

@@ -213,6 +213,7 @@ fn make(assignment: Assignment) -> Made {
                 proving_key,
                 constraints,
                 input,
+                witness: None,
                 hints: Default::default(),
                 stop: zkpnet_proof::Stop::new(),
             },

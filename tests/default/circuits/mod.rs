@@ -10,6 +10,7 @@ mod failures;
 mod fairness;
 mod given_files;
 mod graphs;
+mod handover;
 mod input_url;
 mod large_generators;
 mod limits;

@@ -24,6 +24,12 @@ pub(super) mod proto {
         }
     }
 
+    impl std::fmt::Debug for WitnessPiece {
+        fn fmt(&self, _: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+            Ok(())
+        }
+    }
+
     impl std::fmt::Debug for UserInput {
         fn fmt(&self, _: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
             Ok(())

@@ -47,6 +47,7 @@ fn request_with(curve: &str, inputs: Vec<u8>) -> Prove {
             symbols: None,
             inputs,
         }),
+        witness: None,
         hints: Default::default(),
         stop: Stop::new(),
     }
@@ -284,4 +285,17 @@ async fn a_damaged_key_is_replaced_by_the_copy_of_the_first_coordinator_that_has
         port.stop(Duration::ZERO).await;
     }
     rig.stop().await;
+}
+
+#[test]
+fn with_the_leaders_witness_a_worker_reads_no_inputs_and_still_checks_the_constraints() {
+    let folder = tempfile::tempdir().unwrap();
+    let prover = Groth16Prover::new(full_store(folder.path()));
+    let prove = |file: &str| {
+        let witness = zkpnet_circom::Witness::read(File::open(fixture("bn128", file)).unwrap());
+        let witness = Some(Arc::new(witness.unwrap()));
+        prover.make(&Prove { witness, ..request_with("bn128", b"no JSON".to_vec()) }, &|| {})
+    };
+    prove("circuit.wtns").unwrap();
+    assert_eq!(prove("bad.wtns").unwrap_err().kind, FailureKind::WitnessUnsatisfied);
 }

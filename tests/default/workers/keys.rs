@@ -102,6 +102,7 @@ fn the_least_recently_used_keys_leave_the_memory_when_it_is_full() {
         proving_key: key.digest(),
         constraints: None,
         input: input.clone(),
+        witness: None,
         hints: Default::default(),
         stop: Stop::new(),
     };

@@ -132,6 +132,9 @@ pub struct Assignment {
     /// Secret: must not be logged, and must be wiped after use.
     #[prost(oneof = "assignment::Input", tags = "4, 6")]
     pub input: ::core::option::Option<assignment::Input>,
+    /// The witness, if the leader's check has computed it. It only saves time: `input` is complete.
+    #[prost(oneof = "assignment::Witness", tags = "11, 12")]
+    pub witness: ::core::option::Option<assignment::Witness>,
 }
 /// Nested message and enum types in `Assignment`.
 pub mod assignment {
@@ -142,6 +145,16 @@ pub mod assignment {
         MerklePoseidon(super::MerkleWitness),
         #[prost(message, tag = "6")]
         User(super::UserInput),
+    }
+    /// The witness, if the leader's check has computed it. It only saves time: `input` is complete.
+    #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
+    pub enum Witness {
+        /// All of a short one.
+        #[prost(message, tag = "11")]
+        Attached(super::WitnessPiece),
+        /// FetchWitness returns it.
+        #[prost(bool, tag = "12")]
+        CanFetchWitness(bool),
     }
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -173,6 +186,30 @@ pub struct UserInput {
     /// JSON, or a finished witness.
     #[prost(bytes = "vec", tag = "4")]
     pub inputs: ::prost::alloc::vec::Vec<u8>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct FetchWitnessRequest {
+    #[prost(string, tag = "1")]
+    pub worker: ::prost::alloc::string::String,
+    /// As in HeartbeatRequest.
+    #[prost(fixed64, tag = "2")]
+    pub session: u64,
+    #[prost(message, optional, tag = "3")]
+    pub lease: ::core::option::Option<Lease>,
+}
+/// Secret: must not be logged, and must be wiped after use.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[prost(skip_debug)]
+pub struct WitnessPiece {
+    /// bn254 or bls12-381.
+    #[prost(string, tag = "1")]
+    pub curve: ::prost::alloc::string::String,
+    /// The number of values in the whole witness.
+    #[prost(uint32, tag = "2")]
+    pub wires: u32,
+    /// The next values, as in a .wtns file: 32 bytes each, little-endian.
+    #[prost(bytes = "bytes", tag = "3")]
+    pub values: ::prost::bytes::Bytes,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct HeartbeatRequest {
@@ -835,6 +872,32 @@ pub mod worker_client {
                 .insert(GrpcMethod::new("zkpnet.worker.v1.Worker", "FetchKey"));
             self.inner.server_streaming(req, path, codec).await
         }
+        /// Returns the witness that an assignment has announced. Only the worker of the lease gets it, and
+        /// only once. After any error, the worker computes the witness itself.
+        pub async fn fetch_witness(
+            &mut self,
+            request: impl tonic::IntoRequest<super::FetchWitnessRequest>,
+        ) -> std::result::Result<
+            tonic::Response<tonic::codec::Streaming<super::WitnessPiece>>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/zkpnet.worker.v1.Worker/FetchWitness",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("zkpnet.worker.v1.Worker", "FetchWitness"));
+            self.inner.server_streaming(req, path, codec).await
+        }
     }
 }
 /// Generated server implementations.
@@ -907,6 +970,21 @@ pub mod worker_server {
             &self,
             request: tonic::Request<super::FetchKeyRequest>,
         ) -> std::result::Result<tonic::Response<Self::FetchKeyStream>, tonic::Status>;
+        /// Server streaming response type for the FetchWitness method.
+        type FetchWitnessStream: tonic::codegen::tokio_stream::Stream<
+                Item = std::result::Result<super::WitnessPiece, tonic::Status>,
+            >
+            + std::marker::Send
+            + 'static;
+        /// Returns the witness that an assignment has announced. Only the worker of the lease gets it, and
+        /// only once. After any error, the worker computes the witness itself.
+        async fn fetch_witness(
+            &self,
+            request: tonic::Request<super::FetchWitnessRequest>,
+        ) -> std::result::Result<
+            tonic::Response<Self::FetchWitnessStream>,
+            tonic::Status,
+        >;
     }
     #[derive(Debug)]
     pub struct WorkerServer<T> {
@@ -1319,6 +1397,52 @@ pub mod worker_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = FetchKeySvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.server_streaming(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/zkpnet.worker.v1.Worker/FetchWitness" => {
+                    #[allow(non_camel_case_types)]
+                    struct FetchWitnessSvc<T: Worker>(pub Arc<T>);
+                    impl<
+                        T: Worker,
+                    > tonic::server::ServerStreamingService<super::FetchWitnessRequest>
+                    for FetchWitnessSvc<T> {
+                        type Response = super::WitnessPiece;
+                        type ResponseStream = T::FetchWitnessStream;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::ResponseStream>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::FetchWitnessRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Worker>::fetch_witness(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = FetchWitnessSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

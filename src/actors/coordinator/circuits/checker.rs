@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
-use zkpnet_circom::R1cs;
+use zkpnet_circom::{R1cs, Witness};
 use zkpnet_ledger::{BlobId, Checked, Circuit, CircuitId, Digest, FileRef, Ledger, UserCircuit};
 use zkpnet_proof::UserInput;
 use zkpnet_proof::circom::{
@@ -43,6 +43,8 @@ pub(crate) struct CheckedInputs {
     /// As far as they are known. The outputs come first, and may be missing.
     pub(crate) public_inputs: Vec<Digest>,
     pub(crate) checked: Checked,
+    /// The witness, if the check has computed it from JSON.
+    pub(crate) witness: Option<Witness>,
 }
 
 impl CircuitService {
@@ -241,6 +243,7 @@ impl Checker {
         let inputs = rewritten.as_ref().map_or(inputs, |text| text.as_bytes());
         let names = self.names.as_ref().filter(|_| has_program && !is_witness(inputs));
         let mut checked = Checked::Signals;
+        let mut computed = None;
         let known = match (names, self.calculator.as_ref().filter(|_| computes)) {
             (Some(names), _) => names.public_inputs(inputs, &self.details.description)?,
             (None, None) => self.details.public_inputs(inputs, self.circuit.generator.is_some())?,
@@ -250,7 +253,9 @@ impl Checker {
                     calculator.check(r1cs, &witness)?;
                     checked = Checked::Witness;
                 }
-                self.details.signals(&witness)?.to_vec()
+                let signals = self.details.signals(&witness)?.to_vec();
+                computed = (!is_witness(inputs)).then_some(witness);
+                signals
             }
         };
         if known.len() < self.details.description.public_signals as usize {
@@ -261,6 +266,7 @@ impl Checker {
             input: input_for(&self.circuit, inputs.to_vec()),
             public_inputs,
             checked,
+            witness: computed,
         })
     }
 

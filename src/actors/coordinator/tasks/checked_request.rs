@@ -1,6 +1,7 @@
 //! A request for a task whose inputs were checked.
 
 use super::{Statement, TaskOptions};
+use crate::coordinator::worker_registry::PendingWitness;
 use zkpnet_ledger::{Checked, IdempotencyKey, TaskId};
 use zkpnet_proof::Bytes32;
 use zkpnet_sealing::InputDigest;
@@ -16,6 +17,8 @@ pub(crate) struct CheckedRequest {
     pub(crate) checked: Option<Checked>,
     /// Of the inputs as the client sent them, if the statement has them in another form.
     pub(crate) digest: Option<InputDigest>,
+    /// Set if the leader holds the witness that the check has computed.
+    pub(crate) witness: Option<PendingWitness>,
 }
 
 impl CheckedRequest {
@@ -25,7 +28,7 @@ impl CheckedRequest {
         key: Option<IdempotencyKey>,
     ) -> Self {
         let id = TaskId(uuid::Uuid::now_v7());
-        Self { id, statement, options, key, checked: None, digest: None }
+        Self { id, statement, options, key, checked: None, digest: None, witness: None }
     }
 
     pub(super) fn input_digest(&self) -> InputDigest {

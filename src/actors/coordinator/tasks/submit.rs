@@ -14,6 +14,7 @@ use super::refusals::{BatchError, Stored, internal};
 use super::replay::KeyedInputs;
 use super::room::groups;
 use super::{Accepted, AcceptedBatch, Statement, Submit, TaskError, TasksHandle};
+use crate::coordinator::worker_registry::Witnesses;
 use crate::runtime::{Party, Share};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use zeroize::Zeroizing;
@@ -53,6 +54,11 @@ impl TasksHandle {
     pub(super) fn submission_slot(&self, party: Party) -> Result<Share, TaskError> {
         let busy = |_| TaskError::Overloaded("too many submissions are in progress".into());
         self.submissions.take(party).map_err(busy)
+    }
+
+    /// Where the witnesses of checked inputs wait for their workers.
+    pub(crate) fn witnesses(&self) -> &Witnesses {
+        self.parts.scheduler.witnesses()
     }
 
     /// Submits a task whose inputs need no check. The answer comes when the task is durable.

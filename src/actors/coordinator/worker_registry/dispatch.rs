@@ -1,5 +1,5 @@
 //! Sends the task of a granted lease to its worker. The sealed input is read, opened, and sent with
-//! the order.
+//! the order, which also offers the witness if the leader has it.
 
 use super::Hints;
 use super::fleet::Life;
@@ -9,7 +9,7 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use zkpnet_base::telemetry::trace::{self, Span, SpanKind, TraceContext};
 use zkpnet_ledger::{
-    Attempt, BodyKey, Circuit, Command, FailureCause, FailureKind, Ledger, Placement, TaskId,
+    Attempt, BodyKey, Circuit, Command, FailureCause, FailureKind, Ledger, Placement, Task, TaskId,
 };
 use zkpnet_proof::KeyOrigin;
 use zkpnet_proof::circuit::Shortcuts;
@@ -140,9 +140,7 @@ async fn order(
     span: TraceContext,
 ) -> Result<Option<Order>, DispatchError> {
     let find = |ledger: &Ledger| {
-        let record = ledger
-            .task(task)
-            .filter(|t| t.lease().is_some_and(|lease| lease.attempt == attempt))?;
+        let record = leased(ledger, task, attempt)?;
         let circuit = ledger.key_of(record)?;
         if !parts.requirements.accepts(Some(circuit)) {
             return Some(Err(DispatchError::KeyNotAccepted));
@@ -177,6 +175,9 @@ async fn order(
             &error.to_string(),
         )),
     })?;
+    let witness = parts
+        .raft
+        .with_ledger(|ledger| parts.witnesses.offer(ledger, leased(ledger, task, attempt)?));
     let assignment = Assignment {
         task,
         attempt,
@@ -185,10 +186,16 @@ async fn order(
         proving_key,
         constraints,
         input,
+        witness,
         hints,
         trace: Some(span),
     };
     Ok(Some(Order::Assign(Box::new(assignment))))
+}
+
+/// The task, if this attempt has its lease.
+fn leased(ledger: &Ledger, task: TaskId, attempt: Attempt) -> Option<&Task> {
+    ledger.task(task).filter(|task| task.lease().is_some_and(|lease| lease.attempt == attempt))
 }
 
 fn shortcuts(ledger: &Ledger, key: &Circuit) -> Shortcuts {

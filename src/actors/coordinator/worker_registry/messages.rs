@@ -11,7 +11,7 @@ use zkpnet_ledger::{
     Attempt, CircuitId, Digest, Effort, FailureCause, FleetMember, Incarnation, Placement,
     Rejection, Restriction, TaskId, TenantName, WorkerId,
 };
-use zkpnet_proof::circuit::Shortcuts;
+use zkpnet_proof::circuit::{Shortcuts, Witness};
 use zkpnet_proof::{CheckedProof, CircuitInput};
 
 /// Identifies a lease.
@@ -90,9 +90,28 @@ pub struct Assignment {
     /// The digest of the constraints that the key was made for. A leader of d6365a7f sends none.
     pub constraints: Option<Digest>,
     pub input: CircuitInput,
+    pub witness: Option<LeadersWitness>,
     pub hints: Hints,
     /// The parent of the proof's span, if it is known.
     pub trace: Option<TraceContext>,
+}
+
+/// The witness that the leader has computed to check a task's inputs.
+#[derive(Debug)]
+pub enum LeadersWitness {
+    Attached(Arc<Witness>),
+    /// The worker gets it with [`FetchWitness`].
+    OnRequest,
+}
+
+/// Asks for the witness of a lease.
+#[derive(Clone, Debug)]
+pub struct FetchWitness {
+    pub worker: WorkerId,
+    /// The session with which it has registered.
+    pub session: u64,
+    pub task: TaskId,
+    pub attempt: Attempt,
 }
 
 /// How the coordinator treats a worker.

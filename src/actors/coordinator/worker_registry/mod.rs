@@ -13,15 +13,18 @@ mod fleet;
 mod messages;
 mod pauses;
 mod results;
+mod witnesses;
 mod workload;
 
 pub use access::Asker;
 pub(crate) use access::is_built_in;
 pub use messages::{
-    Assignment, Dispatch, Drain, GetFleet, Heartbeat, Hints, Idle, IdleTimes, LeaseName,
-    LeaseTimes, News, Notice, Order, OrderSink, Register, Registered, Report, WorkerError,
-    WorkerLink, WorkerStanding,
+    Assignment, Dispatch, Drain, FetchWitness, GetFleet, Heartbeat, Hints, Idle, IdleTimes,
+    LeadersWitness, LeaseName, LeaseTimes, News, Notice, Order, OrderSink, Register, Registered,
+    Report, WorkerError, WorkerLink, WorkerStanding,
 };
+pub use witnesses::HeldWitness;
+pub(crate) use witnesses::{PendingWitness, Witnesses};
 
 use super::raft_node::{
     Committed, Completeness, Consistency, Decided, LeadershipChanged, RaftNodeHandle, Subscriber,
@@ -46,7 +49,7 @@ pub use workload::PROOFS_PER_SUM;
 use workload::Workload;
 use zkpnet_base::telemetry::Source;
 use zkpnet_ledger::{
-    Command, Event, FleetMember, Incarnation, Ledger, Placement, Rejection, RestrictedWorker,
+    Command, Event, FleetMember, Incarnation, Ledger, Placement, Rejection, RestrictedWorker, Task,
     TaskId, UnixMillis, Worker, WorkerId, WorkerState,
 };
 use zkpnet_raft::{FleetFacts, ProposeError, ReachFacts, ReadError};
@@ -65,6 +68,7 @@ pub struct WorkerRegistryHandle {
     raft: RaftNodeHandle,
     fleet_changes: watch::Receiver<u64>,
     suspect_count: watch::Receiver<u64>,
+    witnesses: Witnesses,
     workload: Workload,
 }
 
@@ -86,6 +90,16 @@ impl WorkerRegistryHandle {
             self.workload.record(task, cpu_ms);
         }
         Ok(())
+    }
+
+    /// Gives the leader's witness to the worker of the task's lease, once.
+    #[must_use]
+    pub fn take_witness(&self, request: &FetchWitness) -> Option<HeldWitness> {
+        self.raft.with_ledger(|ledger| self.witnesses.give(ledger, request))
+    }
+
+    pub(super) const fn witnesses(&self) -> &Witnesses {
+        &self.witnesses
     }
 
     /// Whether the API requires keys. Strangers must then not learn how long a proof took.
@@ -165,6 +179,7 @@ struct Parts {
     times: LeaseTimes,
     requirements: Requirements,
     meters: Meters,
+    witnesses: Witnesses,
     workload: Workload,
 }
 
@@ -186,8 +201,17 @@ impl WorkerRegistry {
             facts.reach.returning_workers = told.returning_workers;
         });
         let (meters, workload) = (Meters::new(), Workload::new(raft.clone(), requires_keys));
-        let parts =
-            Parts { raft: raft.clone(), verifier, data_key, times, requirements, meters, workload };
+        let witnesses = Witnesses::new();
+        let parts = Parts {
+            raft: raft.clone(),
+            verifier,
+            data_key,
+            times,
+            requirements,
+            meters,
+            witnesses: witnesses.clone(),
+            workload,
+        };
         let workload = parts.workload.clone();
         let (changes, suspects) =
             (Arc::new(watch::Sender::new(0)), Arc::new(watch::Sender::new(0)));
@@ -211,7 +235,7 @@ impl WorkerRegistry {
         if let Err(error) = raft.subscribe(Subscriber::new(&address, concerns_workers)) {
             tracing::error!(%error, "the worker registry will not be notified of revoked leases");
         }
-        WorkerRegistryHandle { address, raft, fleet_changes, suspect_count, workload }
+        WorkerRegistryHandle { address, raft, fleet_changes, suspect_count, witnesses, workload }
     }
 
     /// The workers that the ledger does not count as lost.
@@ -227,10 +251,25 @@ impl WorkerRegistry {
         self.perform(actions, context);
         self.publish();
         self.parts.workload.follow_leader();
+        self.wipe_unneeded_witnesses();
+    }
+
+    fn wipe_unneeded_witnesses(&self) {
+        let Parts { raft, witnesses, .. } = &self.parts;
+        let is_leading = leading_term(&raft.leadership()).is_some();
+        let unneeded = raft.with_ledger(|ledger| {
+            let is_open = |task| ledger.task(task).is_some_and(Task::is_open);
+            witnesses.remove_unneeded(is_leading, is_open, Instant::now())
+        });
+        if !unneeded.is_empty() {
+            // They can take hundreds of megabytes.
+            tokio::task::spawn_blocking(move || drop(unneeded));
+        }
     }
 
     fn set_term(&mut self, leadership: &LeadershipChanged, context: &mut Context<Self>) {
         self.redirected.clear();
+        self.wipe_unneeded_witnesses();
         let actions = self.fleet.set_term(leading_term(leadership), Instant::now());
         self.perform(actions, context);
         self.publish();

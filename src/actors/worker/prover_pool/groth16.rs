@@ -6,7 +6,7 @@ mod programs;
 
 use super::admission::{Admission, Limits};
 use super::cache::{Held, Resident};
-use super::disk::{Disk, KeySource, LargeInput, confirm, unavailable};
+use super::disk::{Disk, KeySource, confirm, unavailable};
 use super::installed::Installed;
 use super::resources::{Opened, Reservation, Resources, Stopped, Ticket, wait};
 use super::steps::{self, LoadTimes, Step};
@@ -164,7 +164,11 @@ impl Groth16Prover {
     ) -> Result<Made, FailureCause> {
         let Prove { circuit: name, input, stop, .. } = request;
         let (ticket, def) = (self.resources.ticket(), def.with(programs));
-        let large = self.disk.large_input(input_bytes(input), &ticket)?;
+        let given = request.witness.as_deref().filter(|_| programs.witness.is_none());
+        let large = match given {
+            Some(_) => None,
+            None => self.disk.large_input(input_bytes(input), &ticket)?,
+        };
         let bytes = large.as_ref().map_or(input_bytes(input).len() as u64, |large| large.bytes);
         let key_bytes = || self.disk.store.path(&def.key).metadata().map_or(0, |about| about.len());
         let own_bytes = || {
@@ -179,15 +183,19 @@ impl Groth16Prover {
         let waited = began.elapsed();
         started();
         let cpu_before = cpu_time::balance();
-        let large = steps::time(Step::Witness, || large.map(LargeInput::read).transpose())?;
+        let large = large.map(|large| steps::time(Step::Witness, || large.read())).transpose()?;
         let large = large.as_ref().map(|content| content.as_slice());
         let compute = || {
             let began = Instant::now();
             let witness = || resident.circuit.witness(input, large, programs, stop);
             (with_generator(witness), began.elapsed())
         };
-        let computed = steps::time(Step::Witness, || self.threads.run(1, compute));
-        let (witnessed, of_witness) = computed.map_err(no_threads)?;
+        let (witnessed, of_witness) =
+            match given.and_then(|given| resident.circuit.with_witness(given)) {
+                Some(witnessed) => (Ok(witnessed), Duration::ZERO),
+                None => steps::time(Step::Witness, || self.threads.run(1, compute))
+                    .map_err(no_threads)?,
+            };
         let witnessed = witnessed.map_err(|error| failure(&error))?;
         let threads = ticket.widen(stop).map_err(stopped)?;
         let prove = || witnessed.prove(programs, (&bound, shortcuts), stop, &|| began.elapsed());

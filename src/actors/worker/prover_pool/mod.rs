@@ -43,6 +43,7 @@ use tokio::sync::Notify;
 use zkpnet_base::telemetry::table;
 use zkpnet_ledger::{CircuitId, Digest, Effort, FailureCause, FailureKind};
 use zkpnet_programs::cpu_time;
+use zkpnet_proof::circuit::Witness;
 use zkpnet_proof::{CheckedProof, CircuitInput, PhaseTimes, ProofBytes, Stop, catalog};
 
 /// How long a proof may take from its start, or from its last progress if that is measured.
@@ -59,8 +60,9 @@ pub struct Prove {
     pub proving_key: Digest,
     /// As in the `Assignment` that the leader sent.
     pub constraints: Option<Digest>,
-    /// The witness.
     pub input: CircuitInput,
+    /// What the leader has computed from `input`.
+    pub witness: Option<Arc<Witness>>,
     pub hints: Hints,
     /// Stopped when the proof is not wanted any more.
     pub stop: Stop,
@@ -518,6 +520,7 @@ mod tests {
             proving_key: key,
             constraints: Some(constraints),
             input: CircuitInput::MerklePoseidon(MerkleWitness::open(&leaves, 0).unwrap()),
+            witness: None,
             hints: Default::default(),
             stop: Stop::new(),
         };

@@ -3,7 +3,9 @@
 
 use super::spool::UnreportedProof;
 use super::{CallError, Coordinator, RETRY_PAUSE};
-use crate::coordinator::worker_registry::{Assignment, IdleTimes, LeaseName, News, Report};
+use crate::coordinator::worker_registry::{
+    Assignment, FetchWitness, IdleTimes, LeadersWitness, LeaseName, News, Report,
+};
 use crate::runtime::StopOnDrop;
 use crate::self_test::{SelfTestProof, challenge};
 use crate::worker::prover_pool::{
@@ -102,8 +104,9 @@ impl ProofJob {
         let mut notes_start = None;
         let on_start = || notes_start = Some(self.note_start(trace));
         let progress = self.held.progress(self.lease);
+        let request = self.request_for(assignment).await;
         let Attempted { result: proven, effort, proof_cpu } =
-            prove(&pool, assignment, received, &revoked, &progress, on_start).await;
+            prove(&pool, request, received, &revoked, &progress, on_start).await;
         self.effort = effort.map(with_messages);
         let self_test = match &proven {
             Err(NoProof::Failed(cause)) if cause.kind.is_verdict() => self.test_self(&pool).await,
@@ -145,11 +148,40 @@ impl ProofJob {
         };
         // The span covers the proof, but not its report.
         drop(span);
-        if let Some(notes_start) = notes_start {
-            let _ = notes_start.await;
-        }
+        // The report of the start goes first, even if it was made a moment ago. Its answer is not
+        // awaited, so that a quick proof shares its log entry.
+        tokio::task::yield_now().await;
         self.report(news, trace).await;
         self.held.remove(self.lease);
+    }
+
+    /// What the pool must do for an order. It computes the witness unless the leader sends it.
+    async fn request_for(&self, assignment: Assignment) -> Prove {
+        let Assignment {
+            task,
+            attempt,
+            circuit,
+            proving_key,
+            constraints,
+            input,
+            witness,
+            hints,
+            ..
+        } = assignment;
+        let witness = match witness {
+            Some(LeadersWitness::Attached(witness)) => Some(witness),
+            Some(LeadersWitness::OnRequest) => {
+                let request = FetchWitness {
+                    worker: self.worker.clone(),
+                    session: self.session,
+                    task,
+                    attempt,
+                };
+                self.coordinator.witness(request).await
+            }
+            None => None,
+        };
+        Prove { circuit, proving_key, constraints, input, witness, hints, stop: Stop::new() }
     }
 
     /// Keeps a proof until it is acknowledged, and returns its report.
@@ -217,15 +249,13 @@ impl ProofJob {
 /// Proves a task, and stops early if its lease is revoked.
 async fn prove(
     pool: &ProverPoolHandle,
-    assignment: Assignment,
+    request: Prove,
     received: Instant,
     revoked: &Notify,
     progress: &Progress,
     on_start: impl FnOnce(),
 ) -> Attempted {
-    let Assignment { circuit, proving_key, constraints, input, hints, .. } = assignment;
-    let stop = Stop::new();
-    let request = Prove { circuit, proving_key, constraints, input, hints, stop: stop.clone() };
+    let stop = request.stop.clone();
     // The pool gives up on a proof that takes too long. That proof must then stop.
     let _unwanted = StopOnDrop(stop.clone());
     let mut proving = pin!(pool.prove(request, received, progress, on_start));

@@ -14,8 +14,8 @@ pub use spool::{Spool, SpoolError, UnreportedProof};
 
 use super::prover_pool::ProverPoolHandle;
 use crate::coordinator::worker_registry::{
-    Assignment, Drain, Heartbeat, LeaseName, Order, OrderSink, Register, Registered, Report,
-    WorkerError, WorkerLink, WorkerRegistryHandle, WorkerStanding,
+    Assignment, Drain, FetchWitness, Heartbeat, LeaseName, Order, OrderSink, Register, Registered,
+    Report, WorkerError, WorkerLink, WorkerRegistryHandle, WorkerStanding,
 };
 use crate::runtime::{Address, AskError, Supervised, SupervisorHandle, Thread};
 use actix::{Actor, ActorFutureExt, AsyncContext, Context, Handler, Message, SpawnHandle};
@@ -28,6 +28,7 @@ use std::time::{Duration, Instant};
 use tokio::sync::{Semaphore, watch};
 use zkpnet_base::common::Pause;
 use zkpnet_ledger::{CircuitId, Incarnation, Rejection, Restriction, WorkerId};
+use zkpnet_proof::circuit::Witness;
 
 /// The pause before a retry. An election takes a few seconds, and the worker should find the new
 /// leader soon after it.
@@ -430,6 +431,8 @@ pub trait Coordinator: Send + Sync + 'static {
     fn heartbeat(&self, heartbeat: Heartbeat) -> BoxFuture<'_, Result<WorkerStanding, CallError>>;
     /// Reports the progress or the result of a lease.
     fn report(&self, report: Report) -> BoxFuture<'_, Result<(), CallError>>;
+    /// Asks for the witness that an order has announced. `None` if it does not come soon.
+    fn witness(&self, request: FetchWitness) -> BoxFuture<'_, Option<Arc<Witness>>>;
     /// Announces that the worker accepts no new tasks.
     fn drain(&self, drain: Drain) -> BoxFuture<'_, Result<(), CallError>>;
 }
@@ -475,6 +478,10 @@ impl Coordinator for WorkerRegistryHandle {
 
     fn report(&self, report: Report) -> BoxFuture<'_, Result<(), CallError>> {
         Box::pin(async move { Ok(Self::report(self, report).await?) })
+    }
+
+    fn witness(&self, request: FetchWitness) -> BoxFuture<'_, Option<Arc<Witness>>> {
+        Box::pin(async move { Some(self.take_witness(&request)?.witness) })
     }
 
     fn drain(&self, drain: Drain) -> BoxFuture<'_, Result<(), CallError>> {

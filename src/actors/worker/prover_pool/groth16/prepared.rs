@@ -215,6 +215,7 @@ mod tests {
             proving_key: job.key,
             constraints: None,
             input,
+            witness: None,
             hints: Default::default(),
             stop: Stop::new(),
         }
