@@ -88,6 +88,12 @@ impl TestCluster {
         Self { lab, places, client, coordinator, workers: Vec::new() }
     }
 
+    fn leave_witnesses_to_workers(&self) {
+        let mut choose = command(&self.client, &["circuit", "add", "--name", "good"]);
+        choose.args(["--check-inputs", "worker", "--token-file"]).arg(self.lab.path("token"));
+        succeeded(&mut choose);
+    }
+
     fn add_worker(&mut self, program: Command) {
         let count = self.workers.len() + 1;
         let name = format!("worker-{count}");
@@ -130,10 +136,7 @@ fn twenty_wrong_inputs_pause_neither_one_worker_nor_two() {
 #[ignore = "is slow"]
 fn a_workers_own_limit_is_no_verdict_and_sends_the_task_to_another_worker() {
     let mut cluster = TestCluster::start();
-    let mut choose = command(&cluster.client, &["circuit", "add", "--name", "good"]);
-    succeeded(
-        choose.args(["--check-inputs", "worker", "--token-file"]).arg(cluster.lab.path("token")),
-    );
+    cluster.leave_witnesses_to_workers();
     let limit = [("ZKPNET_PROVER__GENERATOR_WIRES_MAX", "100".to_owned())];
     cluster.workers.push(cluster.lab.worker_with("a-limited", &cluster.places, &limit).0);
     let inputs = age_check("bn128", "input.json");
@@ -243,6 +246,8 @@ fn stored_files(folder: &Path) -> BTreeSet<PathBuf> {
 #[ignore = "is slow"]
 fn a_lost_input_is_the_clusters_fault_and_a_damaged_copy_is_fetched_again() {
     let mut cluster = TestCluster::start();
+    // With the leader's witness, a worker would not need the input.
+    cluster.leave_witnesses_to_workers();
     let of_circuit = stored_files(&cluster.places[0].data);
     let inputs = fs::read_to_string(age_check("bn128", "input.json")).unwrap();
     // This is too long for the log, so it is stored in a file.
