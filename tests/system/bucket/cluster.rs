@@ -167,6 +167,8 @@ impl BucketCluster {
 
     pub(crate) fn add_circuit(&self) {
         let mut add = self.command(&["circuit", "add", "--name", "age"]);
+        // With the leader's witness, a worker would not read a task's input from the bucket.
+        add.args(["--check-inputs", "worker"]);
         succeeded(
             add.arg("--wasm")
                 .arg(age_check("own.wasm"))
