@@ -39,6 +39,9 @@ fn the_main_job_passes_and_only_the_leader_and_the_bucket_get_the_files() {
 fn what_the_leader_has_acknowledged_survives_the_loss_of_its_disk() {
     let mut cluster = BucketCluster::start(3, |_, usual| usual);
     cluster.add_circuit();
+    let mut choose =
+        cluster.command(&["circuit", "add", "--name", "age", "--check-inputs", "auto"]);
+    said_with(0, &choose.bounded_output().unwrap());
     let task = cluster.submit(LARGE);
     let leader = cluster.leader().name.clone();
     let leader = cluster.places.iter().position(|place| place.name == leader).unwrap();
