@@ -437,7 +437,8 @@ const UNSAFE: &[&str] = &[
     "crates/system/src/windows/mod.rs",
     // Loading compiled witness generators.
     "crates/witness/src/platform/native/cache.rs",
-    // Huge pages for their memory.
+    // Their memory, and huge pages for it.
+    "crates/witness/src/platform/native/memories.rs",
     "crates/witness/src/platform/native/pages.rs",
     // Calls of blst's field functions.
     "crates/algebra/src/field/bls12_381.rs",

@@ -80,7 +80,7 @@ impl WitnessCalculator {
     /// Names the file that cannot be used.
     pub fn load(paths: CircuitPaths, limits: Limits) -> Result<(Self, R1cs), FileRefused> {
         let r1cs = read_r1cs(&paths.constraints)?;
-        let compile = |path: &Source| compile(path, limits, None);
+        let compile = |path: &Source| load_generator(path, limits, None, false);
         Ok((Self::with_header(paths.into(), Some(r1cs.header()), None, compile)?, r1cs))
     }
 
@@ -515,12 +515,19 @@ fn compile_outline(
     generator.map(WitnessGenerator::Circom).map_err(|error| LoadError::from_generator(&error))
 }
 
+/// Loads a generator for the service. Only a worker runs a larger one, and does so for every task.
 fn compile(
     path: &Source,
     limits: Limits,
     cache: Option<&Arc<CodeCache>>,
 ) -> Result<WitnessGenerator, LoadError> {
-    load_generator(path, limits, cache, false)
+    read_generator(path, limits, |module, rewrites| match rewrites {
+        false => Generator::compile_unchanged(module, limits, cache),
+        true if module.len() as u64 > COMPILED_BYTES_MAX => {
+            Generator::compile_with(module, limits, cache)
+        }
+        true => Generator::compile_on_demand(module, limits, cache),
+    })
 }
 
 pub(super) fn load_generator(
@@ -528,6 +535,20 @@ pub(super) fn load_generator(
     limits: Limits,
     cache: Option<&Arc<CodeCache>>,
     is_lazy: bool,
+) -> Result<WitnessGenerator, LoadError> {
+    read_generator(path, limits, |module, rewrites| match rewrites {
+        _ if is_lazy && is_set(NO_COMPILE) => Generator::interpret(module, limits),
+        true if is_lazy => Generator::compile_lazily(module, limits, cache),
+        true => Generator::compile_with(module, limits, cache),
+        false => Generator::compile_unchanged(module, limits, cache),
+    })
+}
+
+/// `load` gets the module, and whether it may be rewritten.
+fn read_generator(
+    path: &Source,
+    limits: Limits,
+    load: impl FnOnce(&[u8], bool) -> Result<Generator, GeneratorError>,
 ) -> Result<WitnessGenerator, LoadError> {
     let (file, bytes) = open_generator(path, limits)?;
     let mut module = Vec::with_capacity(bytes as usize);
@@ -537,13 +558,9 @@ pub(super) fn load_generator(
     if let Some(circuit) = BuiltIn::from_generator(&module) {
         return Ok(WitnessGenerator::BuiltIn(circuit));
     }
-    let generator = match crate::environment::rewrites() {
-        _ if is_lazy && is_set(NO_COMPILE) => Generator::interpret(&module, limits),
-        Ok(true) if is_lazy => Generator::compile_lazily(&module, limits, cache),
-        Ok(true) => Generator::compile_with(&module, limits, cache),
-        Ok(false) => Generator::compile_unchanged(&module, limits, cache),
-        Err(reason) => return Err(LoadError::from_system("wasm", reason)),
-    };
+    let rewrites = crate::environment::rewrites();
+    let generator =
+        load(&module, rewrites.map_err(|reason| LoadError::from_system("wasm", reason))?);
     generator.map(WitnessGenerator::Circom).map_err(|error| LoadError::from_generator(&error))
 }
 

@@ -275,6 +275,19 @@ impl Generator {
         Self::new(wasm, Form::Interpreted, limits, cache)
     }
 
+    /// As [`Self::compile_lazily`], for a service. Loading compiles only a very large circuit, so a
+    /// module that computes no witness stays uncompiled. At most 16 witnesses are interpreted.
+    ///
+    /// # Errors
+    /// As [`Self::compile_lazily`], and if this process may not run generated code.
+    pub fn compile_on_demand(
+        wasm: &[u8],
+        limits: Limits,
+        cache: Option<&Arc<CodeCache>>,
+    ) -> Result<Generator, GeneratorError> {
+        Self::new(wasm, Form::BrieflyInterpreted, limits, cache)
+    }
+
     /// Makes no machine code. A run fails wherever the interpreter gives up.
     ///
     /// # Errors
@@ -451,6 +464,7 @@ impl Generator {
         json: Option<&str>,
         log: Option<&mut (dyn FnMut(&str) + Send)>,
     ) -> Result<Witness, GeneratorError> {
+        self.runner().map_or(Ok(()), |runner| runner.compile_if_due(self.limits))?;
         let values = match &self.kind {
             Kind::Graph(graph) => graph.run(inputs, self.limits)?,
             Kind::Module(runner) => runner.run(self.limits, log, |sandbox| {

@@ -113,6 +113,15 @@ impl Runner {
         }
     }
 
+    /// Call this before each witness. It compiles a module that has been interpreted often enough.
+    pub(crate) fn compile_if_due(&self, limits: Limits) -> Result<(), GeneratorError> {
+        let program = self.current();
+        if !program.module.admit_witness() {
+            self.next_form(&program, limits)?;
+        }
+        Ok(())
+    }
+
     /// The form in which a run begins.
     fn current(&self) -> Arc<Program> {
         let compiled = self.compiled.lock().unwrap_or_else(PoisonError::into_inner).clone();

@@ -54,7 +54,7 @@ fn commands_give_the_published_witness_and_a_proof_in_both_forms() {
 #[test]
 #[ignore = "needs the generators that scripts/parts.sh downloads"]
 fn the_service_proves_in_the_form_that_its_file_chooses() {
-    for (rewrite, cached) in [(true, (1, 0)), (false, (0, 1))] {
+    for (rewrite, first, later) in [(true, (0, 0), (1, 0)), (false, (0, 1), (0, 1))] {
         let (data, files) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
         let [config, inputs] = ["node.yaml", "input.json"].map(|name| files.path().join(name));
         fs::write(&config, format!("witness:\n  rewrite: {rewrite}\n")).unwrap();
@@ -64,8 +64,14 @@ fn the_service_proves_in_the_form_that_its_file_chooses() {
         succeeded(
             add.arg(published("circuit2.r1cs")).arg("--wasm").arg(published("circuit2.wasm")),
         );
-        let task = task(&prove(&node.client, "product", &inputs));
-        assert!(task.to_string().contains(r#"["33"]"#), "{task}");
-        assert_eq!(forms(&data.path().join("generator-cache")), cached);
+        let forms_after = |tasks| {
+            for _ in 0..tasks {
+                let task = task(&prove(&node.client, "product", &inputs));
+                assert!(task.to_string().contains(r#"["33"]"#), "{task}");
+            }
+            forms(&data.path().join("generator-cache"))
+        };
+        // The first 16 witnesses are interpreted, unless they must run unchanged.
+        assert_eq!([forms_after(1), forms_after(16)], [first, later]);
     }
 }

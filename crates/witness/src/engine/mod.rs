@@ -45,6 +45,11 @@ pub trait Module: Send + Sync {
         false
     }
 
+    /// Counts a witness. `false` if it is time to compile the module instead.
+    fn admit_witness(&self) -> bool {
+        true
+    }
+
     /// Calls `work` once with a new instance, and then wipes that instance's memory. Each import
     /// leads to [`Runtime::respond`]. The runtime's lines reach `log` on the caller's thread.
     fn run(
@@ -96,6 +101,8 @@ pub struct Code {
 pub(crate) enum Form {
     /// Where there is no interpreter, a small circuit's first runs are unchanged instead.
     Interpreted,
+    /// For a process that runs for long, and must be able to compile.
+    BrieflyInterpreted,
     Rewritten,
     Unchanged,
     /// No other form follows, because the process may not run generated code.

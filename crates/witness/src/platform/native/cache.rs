@@ -7,10 +7,12 @@
 // Needed to load native code.
 #![allow(unsafe_code)]
 
+use std::collections::VecDeque;
 use std::fs::{self, File};
 use std::hash::{Hash, Hasher};
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
+use std::sync::{Mutex, PoisonError};
 use std::time::SystemTime;
 
 use wasmtime::{Engine, Module};
@@ -18,16 +20,20 @@ use zkpnet_system::{self as system, Draft, Flush};
 
 const SECRET: &str = "secret";
 const USER_BYTES_MAX: u64 = 256 << 20;
+/// How many modules are remembered as valid.
+const VALID_MAX: usize = 64;
 
 /// A private folder of compiled witness generators. The least recently used are deleted first.
 pub struct CodeCache {
     folder: PathBuf,
     bytes_max: u64,
     secret: [u8; 32],
+    /// The latest modules that were validated without being compiled.
+    valid: Mutex<VecDeque<Name>>,
 }
 
 /// Names what was compiled, and how.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Name(blake3::Hash);
 
 impl Name {
@@ -66,7 +72,8 @@ impl CodeCache {
     /// Fails if the folder has no secret and cannot be written, or if others can write it.
     pub fn open(folder: &Path, bytes_max: u64, random: [u8; 32]) -> io::Result<Self> {
         system::create_private_folders(folder)?;
-        let mut cache = Self { folder: folder.to_owned(), bytes_max, secret: random };
+        let mut cache =
+            Self { folder: folder.to_owned(), bytes_max, secret: random, valid: Mutex::default() };
         let is_link = folder.is_symlink();
         let access = system::access(&system::open_folder(folder)?)?;
         let draft = Draft::write(&cache.path(Name(blake3::hash(&random))), &[&random]);
@@ -115,6 +122,21 @@ impl CodeCache {
 
     pub(crate) fn store(&self, name: Name, module: &Module) -> io::Result<()> {
         self.write(name, &module.serialize().map_err(|error| io::Error::other(error.to_string()))?)
+    }
+
+    /// Calls `validate`, unless the same module has passed it lately.
+    pub(crate) fn is_valid(&self, name: Name, validate: impl FnOnce() -> bool) -> bool {
+        let valid = || self.valid.lock().unwrap_or_else(PoisonError::into_inner);
+        if valid().contains(&name) {
+            return true;
+        }
+        let is_valid = validate();
+        if is_valid {
+            let mut valid = valid();
+            valid.push_front(name);
+            valid.truncate(VALID_MAX);
+        }
+        is_valid
     }
 
     /// How often a module was interpreted.

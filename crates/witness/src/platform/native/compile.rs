@@ -9,7 +9,7 @@ use wasmtime::{Config, Engine, Module, WasmFeatures};
 
 use super::cache::{CodeCache, Name};
 use super::interpreted::Interpreted;
-use super::{Compiled, STACK, brief, failed, is_system_error, no_thread};
+use super::{Compiled, STACK, brief, failed, is_system_error, memories, no_thread};
 use crate::GeneratorError;
 use crate::engine::{self, Code, Form};
 
@@ -28,6 +28,7 @@ pub(crate) fn config() -> Config {
     config.epoch_interruption(true);
     // An image of the memory would span all signals, and have no huge pages.
     config.memory_init_cow(false);
+    memories::supply(&mut config);
     // A thread would catch the traps there, and a host's `fork` would lose that thread.
     config.macos_use_mach_ports(false);
     // These only serve backtraces.
@@ -68,6 +69,17 @@ pub(super) fn load(
         && let Some(module) = Interpreted::new(&code.original, &engine, entry.as_ref(), is_valid)
     {
         return Ok(Box::new(module));
+    }
+    if code.form == Form::BrieflyInterpreted {
+        // A machine that cannot compile must say so before it is given any work.
+        memories::try_executable().map_err(|error| failed(&error))?;
+        let is_valid = match &entry {
+            Some((cache, name)) => cache.is_valid(*name, is_valid),
+            None => is_valid(),
+        };
+        if is_valid && let Some(module) = Interpreted::briefly(&code.original, &engine) {
+            return Ok(Box::new(module));
+        }
     }
     Compiled::boxed(compile_within(time, code, [strict, engine], entry)?)
 }

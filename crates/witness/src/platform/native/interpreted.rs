@@ -11,7 +11,7 @@ use wasmtime::{Engine, Memory, MemoryType, Store};
 
 use super::cache::{CodeCache, Name};
 use super::interpreter::{Machine, PAGE, Script};
-use super::{failed, pages, run_on_thread};
+use super::{failed, meter, pages, run_on_thread};
 use crate::engine::{Halt, Import, Instance, Module, Runtime};
 use crate::{GeneratorError, Limits, rewrite};
 
@@ -24,6 +24,10 @@ const AFFORDABLE_PER_WIRE: u64 = 450;
 const RUNS_MIN: u64 = 8;
 /// A run with less work is not counted, such as one that only asks for the circuit's sizes.
 const COUNTED_MIN: u64 = 50_000;
+/// A circuit with so many tasks is likely to get many more, so the service then compiles it.
+const BRIEF_WITNESSES: u64 = 16;
+/// The service compiles a larger circuit while it loads it, so that preloading includes that.
+const BRIEF_WIRES_MAX: u32 = 1 << 18;
 /// How far the memory can grow, for circom's stack.
 const GROWTH_MAX: usize = 64 << 20;
 /// The system frees the stack of an ended thread, but can keep this much of its top.
@@ -35,6 +39,8 @@ pub(super) struct Interpreted {
     /// The estimated time of a compilation, in steps. `None` if there will be none.
     compilation: Option<u64>,
     runs: AtomicU64,
+    /// How many more witnesses are interpreted, however quick they are.
+    witnesses_left: AtomicU64,
     entry: Option<(Arc<CodeCache>, Name)>,
 }
 
@@ -49,24 +55,34 @@ impl Interpreted {
         // Only a valid module gets a count.
         let count = entry.and_then(|(cache, name)| cache.load_count(*name));
         let runs = count.or_else(|| is_valid().then_some(0))?.into();
-        // As with a rewrite, a defect here must not fail the user's file.
-        let script = std::panic::catch_unwind(|| Script::new(wasm)).ok()??;
-        let compilation = COMPILATION_ALWAYS + COMPILATION_PER_BYTE * script.code_bytes();
-        if compilation <= AFFORDABLE_PER_WIRE * u64::from(script.wires()?) {
+        let module = Self::for_ever(wasm, engine)?;
+        let compilation = compilation_steps(&module.script);
+        if compilation <= AFFORDABLE_PER_WIRE * u64::from(module.script.wires()?) {
             return None;
         }
-        let compilation = Some(compilation);
-        Some(Self { script, engine: engine.clone(), compilation, runs, entry: entry.cloned() })
+        Some(Self { compilation: Some(compilation), runs, entry: entry.cloned(), ..module })
+    }
+
+    /// For a valid module in the service. `None` if it should be compiled now.
+    pub(super) fn briefly(wasm: &Arc<[u8]>, engine: &Engine) -> Option<Self> {
+        let module = Self::for_ever(wasm, engine)?;
+        let compilation = compilation_steps(&module.script);
+        let wires = module.script.wires().filter(|wires| *wires <= BRIEF_WIRES_MAX)?;
+        let is_affordable = compilation <= AFFORDABLE_PER_WIRE * u64::from(wires);
+        let witnesses_left = if is_affordable { 0 } else { BRIEF_WITNESSES }.into();
+        Some(Self { compilation: Some(compilation), witnesses_left, ..module })
     }
 
     /// For a valid module that is never compiled. `None` if it has code that circom does not write.
     pub(super) fn for_ever(wasm: &Arc<[u8]>, engine: &Engine) -> Option<Self> {
+        // As with a rewrite, a defect here must not fail the user's file.
         let script = std::panic::catch_unwind(|| Script::new(wasm)).ok()??;
         Some(Self {
             script,
             engine: engine.clone(),
             compilation: None,
             runs: 0.into(),
+            witnesses_left: u64::MAX.into(),
             entry: None,
         })
     }
@@ -80,6 +96,10 @@ impl Interpreted {
             let _ = cache.store_count(*name, runs);
         }
     }
+}
+
+fn compilation_steps(script: &Script) -> u64 {
+    COMPILATION_ALWAYS + COMPILATION_PER_BYTE * script.code_bytes()
 }
 
 impl Module for Interpreted {
@@ -99,6 +119,11 @@ impl Module for Interpreted {
         true
     }
 
+    fn admit_witness(&self) -> bool {
+        let one_less = |left: u64| left.checked_sub(1);
+        self.witnesses_left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, one_less).is_ok()
+    }
+
     fn run(
         &self,
         runtime: Runtime,
@@ -106,7 +131,8 @@ impl Module for Interpreted {
         log: Option<&mut dyn FnMut(&str)>,
         work: &mut (dyn FnMut(&mut dyn Instance) + Send),
     ) -> Result<(), GeneratorError> {
-        let (deadline, len) = (Instant::now() + limits.time, self.script.memory_bytes);
+        let deadline = Instant::now() + meter::limited(limits).time;
+        let len = self.script.memory_bytes;
         if len > limits.memory {
             return Err(Halt::out_of_memory(limits.memory).into_error());
         }

@@ -5,6 +5,8 @@ mod compile;
 mod instance;
 mod interpreted;
 pub(crate) mod interpreter;
+#[cfg(target_os = "linux")]
+mod memories;
 mod meter;
 mod pages;
 
@@ -21,6 +23,20 @@ pub(crate) use self::meter::timer;
 use crate::engine::{Code, Engine, Import, Instance, Module, Runtime};
 use crate::stop::Signal;
 use crate::{GeneratorError, Limits};
+
+/// Other systems have wasmtime's own memories.
+#[cfg(not(target_os = "linux"))]
+mod memories {
+    pub(super) const fn supply(_: &mut wasmtime::Config) {}
+
+    pub(super) const fn with_cause(error: wasmtime::Error) -> wasmtime::Error {
+        error
+    }
+
+    pub(super) const fn try_executable() -> wasmtime::Result<()> {
+        Ok(())
+    }
+}
 
 /// The stack of a module. Circuits call one function for each level of nested templates.
 const STACK: usize = 8 << 20;

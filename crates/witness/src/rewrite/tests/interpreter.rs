@@ -192,6 +192,30 @@ fn a_generator_is_compiled_after_some_runs_also_if_each_has_its_own_process() {
 
 #[test]
 #[ignore = "needs the generators that scripts/parts.sh downloads"]
+fn a_service_compiles_a_generator_for_its_seventeenth_witness_and_never_to_describe_it() {
+    let (wasm, limits) = (published("circuit2.wasm"), Limits::default());
+    let expected = Generator::compile(&wasm, limits).unwrap().witness_of(INPUTS, None, None);
+    let folder = tempfile::tempdir().unwrap();
+    let cache = Arc::new(CodeCache::open(&folder.path().join("cache"), u64::MAX, [1; 32]).unwrap());
+    let load = |wasm: &[u8]| Generator::compile_on_demand(wasm, limits, Some(&cache));
+    let generator = load(&wasm).unwrap();
+    (0..20).for_each(|_| drop(generator.layout(1, None).unwrap()));
+    let compiles = |_| {
+        assert_eq!(generator.witness_of(INPUTS, None, None), expected);
+        generator.uncompiled_bytes().is_none()
+    };
+    assert_eq!((0..50).position(compiles), Some(16));
+    assert_eq!(load(&wasm).unwrap().uncompiled_bytes(), None, "the cache has the code");
+    // Its witnesses would be too slow for the interpreter.
+    let large = load(&published("keccak256_256_test.wasm")).unwrap();
+    large.layout(256, None).unwrap();
+    assert!(large.uncompiled_bytes().is_some());
+    let invalid = with_prologue(|code| _ = code.i64_const(0).i32_eqz().drop());
+    assert!((0..2).all(|_| matches!(load(&invalid), Err(GeneratorError::NotCircom(_)))));
+}
+
+#[test]
+#[ignore = "needs the generators that scripts/parts.sh downloads"]
 fn an_interpreted_run_ends_at_its_signal_and_is_not_compiled_for_that() {
     let wasm = with_prologue(|code| _ = code.loop_(BlockType::Empty).br(0).end());
     let generator = Generator::compile_lazily(&wasm, Limits::default(), None).unwrap();
@@ -218,12 +242,14 @@ fn a_lazy_generator_has_the_errors_of_a_compiled_one() {
     ];
     for (write, limits) in cases {
         let wasm = with_prologue(write);
-        let [lazy, eager]: [GeneratorError; 2] =
-            [Generator::compile_lazily, Generator::compile_with].map(|load| {
-                load(&wasm, limits, None)
-                    .and_then(|it| it.witness_of(INPUTS, None, None))
-                    .unwrap_err()
-            });
-        assert_eq!(lazy, eager);
+        let [lazy, on_demand, eager]: [GeneratorError; 3] =
+            [Generator::compile_lazily, Generator::compile_on_demand, Generator::compile_with].map(
+                |load| {
+                    load(&wasm, limits, None)
+                        .and_then(|it| it.witness_of(INPUTS, None, None))
+                        .unwrap_err()
+                },
+            );
+        assert_eq!([&lazy, &on_demand], [&eager; 2]);
     }
 }
