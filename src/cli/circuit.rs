@@ -300,7 +300,7 @@ fn wait_for_key(client: &Client, path: &str) -> Result<Value, CallError> {
     let began = Instant::now();
     let mut waiting = Progress::new("the service makes a key", Duration::from_secs(10));
     loop {
-        sleep(PAUSE);
+        sleep(pause_for_key(began.elapsed()));
         // The leader may have been lost. Another coordinator then makes the key.
         let response = retry(&mut waiting, || client.get(path, Duration::ZERO))?;
         let CircuitDocument { has_key, key_progress, .. } = decode(&response)?;
@@ -311,6 +311,11 @@ fn wait_for_key(client: &Client, path: &str) -> Result<Value, CallError> {
             waiting.say(format!("the service makes a key: {percent} %"));
         }
     }
+}
+
+/// A small key is ready in milliseconds, so the pauses begin short and grow with the wait.
+fn pause_for_key(waited: Duration) -> Duration {
+    (waited / 8).clamp(PAUSE / 100, PAUSE)
 }
 
 fn is_from_ceremony(circuit: &CircuitDocument) -> bool {
@@ -470,4 +475,15 @@ fn verifying_key(args: &KeyArgs) -> Result<Verdict, Failure> {
         Format::Json => print_line(&format!("{response:#}"))?,
     }
     Ok(Verdict::Done)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_pauses_for_a_key_grow_to_a_second() {
+        let pause = |waited| pause_for_key(Duration::from_millis(waited)).as_millis();
+        assert_eq!([0, 800, 60_000].map(pause), [10, 100, 1000]);
+    }
 }
