@@ -89,7 +89,7 @@ struct Sending {
     /// `None` until a piece was read from the disk.
     blob: Option<Outgoing>,
     offset: u64,
-    /// The hash of what was sent, for a file that is sent from its beginning.
+    /// The hash of what was sent, for a file that is sent from its beginning and was not just checked.
     hash: Option<Sha256>,
     place: OwnedSemaphorePermit,
 }
@@ -126,6 +126,7 @@ impl Sending {
         let name = self.digest;
         if self.offset == 0 {
             match self.key.is_none() && self.store.has(&name) {
+                true if self.store.is_recent(BlobId::file(name)) => {}
                 true => self.hash = Some(Sha256::new()),
                 // A key in bellman's format is small, so it is checked at once.
                 false => drop(self.store.open(BlobId::bellman_key(self.digest))),

@@ -12,8 +12,10 @@ use zkpnet_base::telemetry::table;
 use zkpnet_ledger::{BlobId, BlobKind};
 use zkpnet_system::{BAD_SECTOR, FileId};
 
-/// See [`Store::open_unless_recent`].
+/// See [`Store::is_recent`].
 const RECENT: Duration = Duration::from_secs(60);
+/// After so many blobs, all checks are forgotten. That only costs another read of each.
+const RECENT_MAX: usize = 4096;
 
 /// What the store has of a blob.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,7 +45,7 @@ impl Store {
         }
     }
 
-    /// Checks a blob against its digest, and pins it. Everything that loads a blob calls this.
+    /// Checks a blob against its digest, and pins it.
     pub fn open(&self, id: BlobId) -> Result<Pin, FileError> {
         let mut scrub = self.scrub(id)?;
         scrub.pin.note_sound();
@@ -57,22 +59,34 @@ impl Store {
         found.is_ok_and(|found| found == id.digest) && !self.has_damaged_manifest(id)
     }
 
-    /// Like [`Self::open`], but a file that was sound a moment ago and has not changed is not read
-    /// again. This is for requests that a client can repeat at will.
+    /// Like [`Self::open`], but a file that [`Self::is_recent`] is not read again. Otherwise each
+    /// step from an upload to the first task would hash it, as would each repeated request.
     pub fn open_unless_recent(&self, id: BlobId) -> Result<Pin, FileError> {
-        let (pin, path) = (self.pin(id.digest), self.content_path(id));
-        let changed = modified(&path);
-        let is_recent = {
-            let mut state = self.shared.state.lock();
-            state.checked.retain(|_, (at, _)| at.elapsed() < RECENT);
-            state.checked.get(&id.digest).is_some_and(|(_, then)| Some(*then) == changed)
-        };
-        if !is_recent {
+        let mut pin = self.pin(id.digest);
+        pin.note_sound();
+        if !self.is_recent(id) {
+            let changed = modified(&self.content_path(id));
             self.open(id)?;
-            let checked = changed.map(|changed| (id.digest, (Instant::now(), changed)));
-            self.shared.state.lock().checked.extend(checked);
+            self.note_checked(id, changed);
         }
         Ok(pin)
+    }
+
+    /// Whether a blob had its digest within the last minute, and has not changed since.
+    pub fn is_recent(&self, id: BlobId) -> bool {
+        let checked = self.shared.state.lock().checked.get(&id).copied();
+        checked.is_some_and(|(at, changed)| {
+            at.elapsed() < RECENT && Some(changed) == modified(&self.content_path(id))
+        })
+    }
+
+    /// `changed` is the time of modification that the blob had before it was read.
+    pub(super) fn note_checked(&self, id: BlobId, changed: Option<SystemTime>) {
+        let checked = &mut self.shared.state.lock().checked;
+        if checked.len() >= RECENT_MAX {
+            checked.clear();
+        }
+        checked.extend(changed.map(|changed| (id, (Instant::now(), changed))));
     }
 
     /// Checks a file that was set aside once more, and puts it back if it is sound. This happens
@@ -161,7 +175,7 @@ impl Scrub {
     }
 }
 
-fn modified(path: &Path) -> Option<SystemTime> {
+pub(super) fn modified(path: &Path) -> Option<SystemTime> {
     fs::metadata(path).and_then(|about| about.modified()).ok()
 }
 

@@ -1,6 +1,7 @@
 //! How a blob enters the store: in pieces from another process, or as a draft of this one. Either
 //! way, its room is reserved first, and it gets its name only when it is complete and fsynced.
 
+use super::checked::modified;
 use super::hash::{Hasher, hash_file};
 use super::keys::SENT_KEY_BYTES_MAX;
 use super::{
@@ -120,13 +121,16 @@ impl Store {
     }
 
     fn accept_file(&self, digest: Digest, part: &Path, file: &File) -> Result<(), FileError> {
+        let changed = modified(part);
         let (expected, found) = (digest, hash_file(BlobKind::File, part)?);
         if found != expected {
             fs::remove_file(part).map_err(failed("delete", part))?;
             return Err(FileError::OtherContent { expected, found });
         }
         // After a failed fsync the pages look clean, so a second one would succeed without writing.
-        self.put_in_place(digest, part, file).inspect_err(|_| drop(fs::remove_file(part)))
+        self.put_in_place(digest, part, file).inspect_err(|_| drop(fs::remove_file(part)))?;
+        self.note_checked(BlobId::file(digest), changed);
+        Ok(())
     }
 
     /// Deletes what a sender has sent of a blob, with the room that was reserved for it.
@@ -208,6 +212,9 @@ impl Draft {
         // This returns the room that was reserved and not used.
         self.file.set_len(bytes).map_err(failed("write", path))?;
         store.put_in_place(digest, path, &self.file)?;
+        if self.kind == BlobKind::File {
+            store.note_checked(BlobId::file(digest), modified(&pin.path()));
+        }
         Ok(pin)
     }
 }

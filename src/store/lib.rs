@@ -101,8 +101,8 @@ struct State {
     writing: BTreeSet<PathBuf>,
     /// When this process last wrote to each incomplete file.
     written_at: BTreeMap<PathBuf, Instant>,
-    /// See [`Store::open_unless_recent`]: when each file was checked, and had last changed.
-    checked: BTreeMap<Digest, (Instant, SystemTime)>,
+    /// See [`Store::is_recent`]: when each file was checked, and had last changed.
+    checked: BTreeMap<BlobId, (Instant, SystemTime)>,
     /// See [`Store::reconsider`].
     reconsidered: BTreeSet<Digest>,
     /// See [`Store::hold`].

@@ -112,6 +112,26 @@ fn damage_after_the_check_is_found_after_the_read() {
 }
 
 #[test]
+fn a_file_that_has_just_arrived_is_read_again_only_after_a_change() {
+    let folder = tempfile::tempdir().unwrap();
+    let store = Store::at(folder.path());
+    let id = BlobId::file(sha256(&b"key"[..]).unwrap());
+    write(&store, b"key", 0, b"key").unwrap();
+    assert!(store.is_recent(id) && !store.is_recent(BlobId::bellman_key(id.digest)));
+    let path = store.path(&id.digest);
+    let arrived = checked::modified(&path).unwrap();
+    let set_modified =
+        |time| File::options().append(true).open(&path).unwrap().set_modified(time).unwrap();
+    // Only a read would find this damage.
+    flip_a_bit(&path);
+    set_modified(arrived);
+    store.open_unless_recent(id).unwrap().confirm().unwrap();
+    set_modified(std::time::UNIX_EPOCH);
+    assert!(matches!(store.open_unless_recent(id), Err(FileError::Damaged(_))));
+    assert!(!store.is_recent(id));
+}
+
+#[test]
 fn a_scrub_in_steps_finds_damage_in_the_last_byte() {
     let folder = tempfile::tempdir().unwrap();
     let store = Store::at(folder.path());

@@ -112,11 +112,7 @@ impl CircuitService {
         let digest = digest.ok_or_else(missing)?;
         // A download comes in many pieces. The first one checks the file.
         let (peers, blob) = (self.blobs.peers(), BlobId::file(digest));
-        let _pin = if offset == 0 {
-            peers.open_for_client(blob, true).await
-        } else {
-            peers.obtain(blob).await
-        }?;
+        let _pin = if offset == 0 { peers.open(blob).await } else { peers.obtain(blob).await }?;
         let files = self.files.clone();
         let read = move || files.read(&digest, offset, DOWNLOAD_BYTES_MAX);
         let (bytes, total) = self.pool.run(read).await??;

@@ -138,7 +138,7 @@ impl CircuitService {
         if !self.may_use(tenant, digest, false).await {
             return Ok(None);
         }
-        match (self.blobs.peers().open_for_client(id, false).await, self.files.holding(id)) {
+        match (self.blobs.peers().open_here(id).await, self.files.holding(id)) {
             (Err(SpreadError::Job(error)), _) => Err(error.into()),
             (Ok(_pin), Holding::Here(bytes)) => Ok(Some(bytes)),
             _ => Ok(None),

@@ -176,7 +176,8 @@ impl Peers {
                 Ok(()) => Ok(()),
                 Err(BucketError::Local(_)) => {
                     // This replaces a damaged copy, if a member has a sound one.
-                    let _pin = self.open(id).await?;
+                    let opened = self.provide(id, Some(Store::open), self.sources(id)).await;
+                    let _pin = opened.map_err(|error| error.into_spread(id.digest))?;
                     link.keep(id.digest).await.map_err(|_| SpreadError::Bucket)
                 }
                 Err(_) => Err(SpreadError::Bucket),
@@ -229,9 +230,10 @@ impl Peers {
         Ok(())
     }
 
-    /// Pins a blob whose digest is right. One that is missing or damaged here is fetched.
+    /// Pins a blob whose digest is right. One that is missing or damaged here is fetched. Calls take
+    /// turns, and a copy that was sound a moment ago is not read again.
     pub async fn open(&self, id: BlobId) -> Result<Pin, SpreadError> {
-        let opened = self.provide(id, Some(Store::open), self.sources(id)).await;
+        let opened = self.provide(id, Some(Store::open_unless_recent), self.sources(id)).await;
         opened.map_err(|error| error.into_spread(id.digest))
     }
 
@@ -245,15 +247,9 @@ impl Peers {
         self.provide(id, None, self.sources(id)).await
     }
 
-    /// Like [`Self::open`], for requests that a client can repeat at will. They take turns, and a
-    /// copy that was sound a moment ago is not read again.
-    pub(crate) async fn open_for_client(
-        &self,
-        id: BlobId,
-        fetches: bool,
-    ) -> Result<Pin, SpreadError> {
-        let sources = if fetches { self.sources(id) } else { Vec::new() };
-        let opened = self.provide(id, Some(Store::open_unless_recent), sources).await;
+    /// Like [`Self::open`], but nothing is fetched.
+    pub(crate) async fn open_here(&self, id: BlobId) -> Result<Pin, SpreadError> {
+        let opened = self.provide(id, Some(Store::open_unless_recent), Vec::new()).await;
         opened.map_err(|error| error.into_spread(id.digest))
     }
 
@@ -296,18 +292,21 @@ impl Peers {
             let guard = self.fetching.lock(id.digest).await;
             let look = move |store: &Store| match (store.holding(id), check) {
                 (Holding::Here(bytes), Some(check)) => match check(store, id) {
-                    Ok(_) => Ok(Holding::Here(bytes)),
-                    Err(FileError::Damaged(_) | FileError::NotFound(_)) => Ok(store.holding(id)),
+                    Ok(checked) => Ok((Holding::Here(bytes), Some(checked))),
+                    Err(FileError::Damaged(_) | FileError::NotFound(_)) => {
+                        Ok((store.holding(id), None))
+                    }
                     Err(error) => Err(error),
                 },
-                (other, _) => Ok(other),
+                (other, _) => Ok((other, None)),
             };
             // The job keeps the turn, because it continues when the client leaves.
             let look = move |store: &Store| (look(store), guard);
             let (holding, _guard) = self.for_size(bytes).with_store(look).await?;
-            let holding = holding?;
+            let (holding, checked) = holding?;
             if let Holding::Here(_) = holding {
-                return Ok(pin);
+                // Only the check's own pin can be confirmed without another read.
+                return Ok(checked.unwrap_or(pin));
             }
             let mut failure = BlobError::from(TransferError::Alone);
             for source in sources {

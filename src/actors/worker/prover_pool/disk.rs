@@ -105,7 +105,7 @@ impl Disk {
     /// that their files can be evicted.
     fn provide(&self, id: BlobId, ticket: &Ticket) -> Result<Pin, FetchError> {
         let mut pin = self.store.pin(id.digest);
-        let missing = match self.store.open(id) {
+        let missing = match self.store.open_unless_recent(id) {
             Ok(checked) => return Ok(checked),
             Err(error) => error,
         };
