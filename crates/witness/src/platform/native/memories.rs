@@ -1,8 +1,8 @@
 //! Maps the memories of compiled modules on Linux, and keeps small ones for later runs.
 //!
-//! A small circuit's run spends a third of its time on getting new pages and returning them. So a
-//! small memory is wiped after its run, and kept as a *spare*. A module cannot tell a spare from new
-//! memory: it has only zeros, and every address after its size traps.
+//! A small circuit's run would spend much of its time on getting new pages and returning them. So a
+//! small memory is wiped after its run, and kept as a *spare*. A module cannot tell a spare from
+//! new memory: it has only zeros, and every address after its size traps.
 
 // Needed to map memory, and to give it to wasmtime.
 #![allow(unsafe_code)]
