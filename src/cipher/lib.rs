@@ -23,11 +23,7 @@ impl Cipher {
         Self(XChaCha20Poly1305::new(key.into()))
     }
 
-    /// Returns the ciphertext, followed by its tag.
-    pub fn encrypt(&self, nonce: &Nonce, aad: &[u8], msg: &[u8]) -> Result<Vec<u8>, Error> {
-        self.0.encrypt(nonce.into(), Payload { msg, aad })
-    }
-
+    /// `msg` is the ciphertext, followed by its tag.
     pub fn decrypt(&self, nonce: &Nonce, aad: &[u8], msg: &[u8]) -> Result<Vec<u8>, Error> {
         self.0.decrypt(nonce.into(), Payload { msg, aad })
     }

@@ -11,8 +11,7 @@ use super::output::printable_lines;
 use super::submission::{note_if_interrupted, submit_json, task_path, wait_for, whole_id};
 use super::witness::WitnessFile;
 use super::{Failure, ServiceArgs, Verdict, duration, print_note, printable, signals};
-use anyhow::{Context, bail};
-use serde_json::value::RawValue;
+use anyhow::bail;
 use serde_json::{Map, Value, json};
 use std::path::PathBuf;
 use std::time::Duration;
@@ -273,11 +272,7 @@ fn prove(args: &ProveArgs) -> Result<Verdict, Failure> {
         return prove_witness(args, WitnessFile::in_memory(inputs));
     }
     // The inputs are sent as they are, because they may have numbers of any size.
-    let json: &RawValue = serde_json::from_slice(&inputs)
-        .with_context(|| format!("{} is not JSON", args.inputs.display()))
-        .map_err(Failure::Usage)?;
-    let inputs = Some(RawJson(json.get().as_bytes().to_vec().into()));
-    prove_json(args, inputs)
+    prove_json(args, Some(RawJson(inputs)))
 }
 
 fn prove_witness(args: &ProveArgs, mut witness: WitnessFile) -> Result<Verdict, Failure> {

@@ -28,7 +28,7 @@ use std::path::{Path, PathBuf};
 use zeroize::Zeroizing;
 use zkpnet_base::codec;
 use zkpnet_base::reload::Reloaded;
-use zkpnet_cipher::{Cipher, KEY_BYTES, NONCE_BYTES};
+use zkpnet_cipher::{Cipher, KEY_BYTES, NONCE_BYTES, TAG_BYTES};
 use zkpnet_ledger::{Digest, TaskId, TaskOptions, TenantId};
 use zkpnet_proof::CircuitInput;
 use zkpnet_system::write_private;
@@ -39,6 +39,9 @@ const NUMBERED: [u8; 4] = *b"zkp2";
 const NUMBER_BYTES: usize = 8;
 /// The most keys in one file: the current key and earlier ones.
 const KEYS_MAX: usize = 8;
+
+/// How an input's length is encrypted before it.
+type Length = [u8; 4];
 
 /// The cluster's data key, and earlier keys that may still be needed for waiting inputs. All
 /// coordinators have the same keys. Clones share them.
@@ -87,13 +90,21 @@ impl OneKey {
         self.cipher.decrypt(nonce, task.0.as_bytes(), ciphertext).ok().map(Zeroizing::new)
     }
 
-    /// `filled` is the input's length, the input, and zeros as padding.
-    fn encrypt(&self, task: TaskId, filled: &[u8]) -> Result<Vec<u8>, SealError> {
+    /// Encrypts the input's length, the input, and zeros as padding up to `room`.
+    fn encrypt(&self, task: TaskId, input: &[u8], room: usize) -> Result<Vec<u8>, SealError> {
+        let length: Length = u32::try_from(input.len()).map_err(|_| SealError)?.to_le_bytes();
         let mut nonce = [0; NONCE_BYTES];
         OsRng.fill_bytes(&mut nonce);
-        let ciphertext =
-            self.cipher.encrypt(&nonce, task.0.as_bytes(), filled).map_err(|_| SealError)?;
-        Ok([&NUMBERED[..], &self.number, &nonce, &ciphertext].concat())
+        let head = [&NUMBERED[..], &self.number, &nonce].concat();
+        let end = head.len() + length.len() + room.max(input.len());
+        // The only copy of the input becomes the ciphertext. It must not move before that.
+        let mut sealed = Zeroizing::new(Vec::with_capacity(end + TAG_BYTES));
+        [&head, &length[..], input].iter().for_each(|part| sealed.extend_from_slice(part));
+        sealed.resize(end, 0);
+        let filled = &mut sealed[head.len()..];
+        let tag = self.cipher.encrypt_in_place(&nonce, task.0.as_bytes(), filled);
+        sealed.extend_from_slice(&tag.map_err(|_| SealError)?);
+        Ok(std::mem::take(&mut *sealed))
     }
 }
 
@@ -268,15 +279,9 @@ impl DataKey {
         room: usize,
         options: &TaskOptions,
     ) -> Result<Vec<u8>, SealError> {
-        let length = u32::try_from(input.len()).map_err(|_| SealError)?.to_le_bytes();
-        let size = length.len() + room.max(input.len());
-        let mut filled = Zeroizing::new(Vec::with_capacity(size));
-        filled.extend_from_slice(&length);
-        filled.extend_from_slice(input);
-        filled.resize(size, 0);
         match options.keeps_inputs {
-            true => self.0.get().first.encrypt(task, &filled),
-            false => self.1.make(task).encrypt(task, &filled),
+            true => self.0.get().first.encrypt(task, input, room),
+            false => self.1.make(task).encrypt(task, input, room),
         }
     }
 
@@ -285,15 +290,7 @@ impl DataKey {
     /// # Errors
     /// See [`OpenError`].
     pub fn open(&self, task: TaskId, sealed: &[u8]) -> Result<Zeroizing<Vec<u8>>, OpenError> {
-        match self.decrypt(task, sealed)? {
-            Opened::Filled(filled) => {
-                let (length, input) = filled.split_first_chunk().ok_or(OpenError::Unreadable)?;
-                let length = usize::try_from(u32::from_le_bytes(*length))
-                    .map_err(|_| OpenError::Unreadable)?;
-                Ok(Zeroizing::new(input.get(..length).ok_or(OpenError::Unreadable)?.to_vec()))
-            }
-            Opened::Bare(input) => Ok(input),
-        }
+        Ok(self.decrypt(task, sealed)?.input)
     }
 
     /// Decrypts and decodes the input of a task.
@@ -328,10 +325,8 @@ impl DataKey {
         if Self::is_not_kept(sealed) || number_of(sealed).is_some_and(is_current) {
             return Ok(None);
         }
-        let resealed = match self.decrypt(task, sealed)? {
-            Opened::Filled(filled) => self.0.get().first.encrypt(task, &filled),
-            Opened::Bare(input) => self.seal(task, &input, 0),
-        };
+        let Opened { input, room } = self.decrypt(task, sealed)?;
+        let resealed = self.seal(task, &input, room);
         resealed.map(Some).map_err(|_| OpenError::Unreadable)
     }
 
@@ -339,16 +334,18 @@ impl DataKey {
         let numbered = number_of(sealed);
         if let Some((_, rest)) = numbered.filter(|_| Self::is_not_kept(sealed)) {
             let filled = self.1.of(task).and_then(|key| key.decrypt(task, rest));
-            return filled.map(Opened::Filled).ok_or(OpenError::Unreadable);
+            return filled.and_then(Opened::from_filled).ok_or(OpenError::Unreadable);
         }
         let all = self.0.get();
         let keys = || std::iter::once(&all.first).chain(&all.earlier);
         let named = numbered
             .and_then(|(number, rest)| Some((keys().find(|key| key.number == *number)?, rest)));
         if let Some(filled) = named.and_then(|(key, rest)| key.decrypt(task, rest)) {
-            return Ok(Opened::Filled(filled));
+            return Opened::from_filled(filled).ok_or(OpenError::Unreadable);
         }
-        let by_any = keys().find_map(|key| key.decrypt(task, sealed)).map(Opened::Bare);
+        // Version 0.1.0 encrypted only the input.
+        let by_any = keys().find_map(|key| key.decrypt(task, sealed));
+        let by_any = by_any.map(|input| Opened { input, room: 0 });
         let is_of_another_key = numbered.is_some() && named.is_none();
         by_any.ok_or(if is_of_another_key { OpenError::UnknownKey } else { OpenError::Unreadable })
     }
@@ -395,11 +392,21 @@ impl DataKey {
 }
 
 /// A decrypted input.
-enum Opened {
-    /// The input's length, the input, and zeros as padding.
-    Filled(Zeroizing<Vec<u8>>),
-    /// Only the input, as version 0.1.0 encrypted it.
-    Bare(Zeroizing<Vec<u8>>),
+struct Opened {
+    input: Zeroizing<Vec<u8>>,
+    /// The length to which it was padded.
+    room: usize,
+}
+
+impl Opened {
+    /// Removes the input's length and the padding in place.
+    fn from_filled(mut input: Zeroizing<Vec<u8>>) -> Option<Self> {
+        let (length, padded): (&Length, _) = input.split_first_chunk()?;
+        let (length, room) = (u32::from_le_bytes(*length) as usize, padded.len());
+        input.drain(..size_of::<Length>());
+        input.truncate(length);
+        (length <= room).then_some(Self { input, room })
+    }
 }
 
 /// Returns the number of the key that encrypted the input, and the remaining bytes.

@@ -56,7 +56,7 @@ impl InputDigest {
         let mut add = |name: u64, values: &[u8]| {
             hashes.push(hasher(b'i', &name.to_le_bytes()).update(values).finalize().into());
         };
-        let text = (!is_witness(inputs)).then(|| zkpnet_text::decode(inputs).ok()).flatten();
+        let text = (!is_witness(inputs)).then(|| zkpnet_text::view(inputs).ok()).flatten();
         if text.is_none_or(|json| zkpnet_circom::canonical_inputs(&json, &mut add).is_err()) {
             let mut whole = WitnessHasher::new(options);
             whole.update(inputs);

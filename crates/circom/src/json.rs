@@ -114,15 +114,7 @@ impl<'a> Iterator for Tokens<'a> {
         let rest = &self.0[self.0.bytes().position(|byte| !is_gap(byte))?..];
         let length = match rest.as_bytes()[0] {
             b'[' | b']' | b'{' | b'}' => Some(1),
-            b'"' => {
-                let mut is_escaped = true;
-                let is_end = |byte| {
-                    let is_end = byte == b'"' && !is_escaped;
-                    is_escaped = byte == b'\\' && !is_escaped;
-                    is_end
-                };
-                rest.bytes().position(is_end).map(|end| end + 1)
-            }
+            b'"' => string_length(rest.as_bytes()),
             _ => rest.bytes().position(|byte| is_gap(byte) || matches!(byte, b']' | b'}')),
         };
         let token;
@@ -131,11 +123,44 @@ impl<'a> Iterator for Tokens<'a> {
     }
 }
 
+/// The length of the string at the beginning of `json`, with both quotes.
+fn string_length(json: &[u8]) -> Option<usize> {
+    let mut length = 1;
+    loop {
+        let quote = length + find_quote(&json[length..])?;
+        let backslashes = json[..quote].iter().rev().take_while(|byte| **byte == b'\\').count();
+        length = quote + 1;
+        if backslashes % 2 == 0 {
+            return Some(length);
+        }
+    }
+}
+
+/// Looks at eight bytes at once. `str::find` takes longer to start than this takes for a number.
+fn find_quote(bytes: &[u8]) -> Option<usize> {
+    const ONES: u64 = u64::from_le_bytes([1; 8]);
+    let (words, rest) = bytes.as_chunks();
+    for (place, word) in words.iter().enumerate() {
+        let differences = u64::from_le_bytes(*word) ^ (ONES * u64::from(b'"'));
+        // The lowest bit that this sets is in the first byte that is 0.
+        let zeros = differences.wrapping_sub(ONES) & !differences & (ONES << 7);
+        if zeros != 0 {
+            return Some(8 * place + zeros.trailing_zeros() as usize / 8);
+        }
+    }
+    rest.iter().position(|byte| *byte == b'"').map(|place| 8 * words.len() + place)
+}
+
+/// A JSON string without its quotes, and with its escapes.
+pub(crate) fn between_quotes(string: &str) -> &str {
+    string.get(1..string.len().saturating_sub(1)).unwrap_or_default()
+}
+
 /// The text of a JSON string. `serde_json` would leave a copy of it behind. No name and no number
 /// has surrogates, so they are replaced.
 pub(crate) fn unquote(string: &str) -> Zeroizing<String> {
     let mut text = Zeroizing::new(String::with_capacity(string.len()));
-    let mut rest = string.get(1..string.len().saturating_sub(1)).unwrap_or_default();
+    let mut rest = between_quotes(string);
     while let Some((plain, escape)) = rest.split_once('\\') {
         text.push_str(plain);
         let (letter, length) = match escape.chars().next() {
@@ -155,4 +180,24 @@ pub(crate) fn unquote(string: &str) -> Zeroizing<String> {
     }
     text.push_str(rest);
     text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_string_ends_at_its_first_quote_without_an_escape() {
+        for length in 0..20 {
+            for end in ["", "#", "¢", r#"\""#, r"\\", r#"\\\"]"#, r#"\"\"\\\\"#] {
+                let string = format!(r#""{}{end}""#, "7".repeat(length));
+                for rest in ["", r#","a""#, r##","#","more of it""##] {
+                    let json = [&string, rest].concat();
+                    assert_eq!(Tokens(&json).next(), Some(string.as_str()));
+                }
+                let open = &string[..string.len() - 1];
+                assert_eq!(Tokens(open).collect::<Vec<_>>(), [open]);
+            }
+        }
+    }
 }

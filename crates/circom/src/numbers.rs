@@ -8,7 +8,7 @@ use std::fmt;
 use zeroize::Zeroizing;
 
 use crate::Curve;
-use crate::json::unquote;
+use crate::json::{between_quotes, unquote};
 
 /// The bits of a floating-point number's significand.
 const EXACT_BITS: usize = 53;
@@ -38,8 +38,12 @@ pub(crate) fn read_magnitude(json: &str, number: &mut [u8; 32]) -> Result<bool, 
             number[0] = u8::from(json == "true");
             Ok(false)
         }
-        _ if json.starts_with('"') => read_text(&unquote(json), number),
-        _ => read_bare(json, number),
+        _ if !json.starts_with('"') => read_bare(json, number),
+        // No number has a backslash, so only a refused text can need a copy without escapes.
+        _ => match split(between_quotes(json)) {
+            Ok((digits, base, is_negative)) => append(number, digits, base).map(|()| is_negative),
+            Err(_) => read_text(&unquote(json), number),
+        },
     }
 }
 
@@ -50,8 +54,8 @@ pub(crate) fn read_remainder(json: &str, curve: Curve, number: &mut [u8; 32]) ->
     let Some(text) = json.starts_with('"').then(|| unquote(json)) else { return false };
     let Ok((digits, base, is_negative)) = split(&text) else { return false };
     number.fill(0);
-    for digit in digits.iter().filter_map(|digit| char::from(*digit).to_digit(base)) {
-        let mut excess = multiply_add(number, base.into(), digit.into());
+    for digit in digits {
+        let mut excess = multiply_add(number, base.into(), value_of(*digit).into());
         while excess > 0 || !curve.is_scalar(number) {
             let mut borrow = false;
             for (byte, modulus) in number.iter_mut().zip(curve.scalar_modulus()) {
@@ -73,7 +77,7 @@ fn read_text(text: &str, number: &mut [u8; 32]) -> Result<bool, Wrong> {
 }
 
 /// The digits of an integer, their base, and whether it is negative.
-fn split(text: &str) -> Result<(&[u8], u32, bool), Wrong> {
+fn split(text: &str) -> Result<(&[u8], u8, bool), Wrong> {
     let text = text.trim_matches(|letter: char| letter.is_whitespace() || letter == '\u{feff}');
     let (digits, base) = match text.as_bytes() {
         [b'0', b'x' | b'X', digits @ ..] => (digits, 16),
@@ -81,7 +85,9 @@ fn split(text: &str) -> Result<(&[u8], u32, bool), Wrong> {
         [b'0', b'b' | b'B', digits @ ..] => (digits, 2),
         [b'+' | b'-', digits @ ..] | digits => (digits, 10),
     };
-    if digits.is_empty() || !digits.iter().all(|digit| char::from(*digit).is_digit(base)) {
+    // Without an early exit, the compiler checks many digits at once.
+    let largest = digits.iter().fold(0, |largest, digit| value_of(*digit).max(largest));
+    if digits.is_empty() || largest >= base {
         return Err(Wrong::NotAnInteger);
     }
     Ok((digits, base, text.starts_with('-')))
@@ -126,26 +132,42 @@ fn read_float(json: &str, number: &mut [u8; 32]) -> Result<(), Wrong> {
     }
 }
 
-/// Appends digits to a little-endian number.
-fn append(number: &mut [u8; 32], digits: &[u8], base: u32) -> Result<(), Wrong> {
-    // Twelve digits have at most 48 bits, so their product with a byte fits in 64.
-    for digits in digits.chunks(12) {
-        let factor = u64::from(base).pow(digits.len() as u32);
-        let digits = digits.iter().filter_map(|digit| char::from(*digit).to_digit(base));
-        let value = digits.fold(0, |sum, digit| sum * u64::from(base) + u64::from(digit));
-        if multiply_add(number, factor, value) != 0 {
-            return Err(Wrong::TooLarge);
-        }
+/// The value of a digit. It is at least 16 for any byte that is no hex digit.
+const fn value_of(digit: u8) -> u8 {
+    match digit {
+        b'0'..=b'9' => digit - b'0',
+        _ => (digit | 0x20).wrapping_sub(b'a').saturating_add(10),
     }
-    Ok(())
+}
+
+/// The value of eight valid digits. Each step joins neighbours, in all parts of a word at once.
+const fn value_of_eight(digits: [u8; 8], base: u64) -> u64 {
+    let text = u64::from_le_bytes(digits);
+    // Only letters have bit 6, and the low bits of `a` and `A` are 1.
+    let ones = (text & 0x0f0f_0f0f_0f0f_0f0f) + 9 * (text >> 6 & 0x0101_0101_0101_0101);
+    let twos = (ones * base + (ones >> 8)) & 0x00ff_00ff_00ff_00ff;
+    let fours = (twos * base.pow(2) + (twos >> 16)) & 0x0000_ffff_0000_ffff;
+    (fours * base.pow(4) + (fours >> 32)) & 0xffff_ffff
+}
+
+/// Appends valid digits to a little-endian number.
+fn append(number: &mut [u8; 32], digits: &[u8], base: u8) -> Result<(), Wrong> {
+    let base = u64::from(base);
+    let (first, eights) = digits.as_rchunks();
+    let value = first.iter().fold(0, |sum, digit| sum * base + u64::from(value_of(*digit)));
+    let mut excess = multiply_add(number, base.pow(first.len() as u32), value);
+    for digits in eights {
+        excess |= multiply_add(number, base.pow(8), value_of_eight(*digits, base));
+    }
+    if excess == 0 { Ok(()) } else { Err(Wrong::TooLarge) }
 }
 
 /// Returns the part of the result above 256 bits.
 fn multiply_add(number: &mut [u8; 32], factor: u64, mut carry: u64) -> u64 {
-    for byte in number {
-        carry += u64::from(*byte) * factor;
-        *byte = carry as u8;
-        carry >>= 8;
+    for word in number.as_chunks_mut().0 {
+        let low;
+        (low, carry) = u64::from_le_bytes(*word).carrying_mul(factor, carry);
+        *word = low.to_le_bytes();
     }
     carry
 }
@@ -180,4 +202,49 @@ pub(crate) fn write(json: &mut dyn fmt::Write, number: &[u8; 32], curve: Curve) 
     let mut bytes = number.iter().rev().skip_while(|byte| **byte == 0);
     bytes.try_for_each(|byte| write!(json, "{byte:02x}"))?;
     json.write_char('"')
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use num_bigint::BigUint;
+
+    fn magnitude(json: &str) -> Option<BigUint> {
+        let mut number = [0; 32];
+        match read_magnitude(json, &mut number) {
+            Ok(_) => Some(BigUint::from_bytes_le(&number)),
+            Err(Wrong::TooLarge) => None,
+            Err(_) => panic!("{json}"),
+        }
+    }
+
+    #[test]
+    fn numbers_of_every_length_and_base_have_their_value() {
+        let mixed = BigUint::from(7u8).pow(120);
+        for bits in 1..=300u32 {
+            let power = BigUint::from(1u8) << bits;
+            for value in [&power - 1u8, &mixed % &power, power] {
+                let expected = (value.bits() <= 256).then(|| value.clone());
+                let escaped = format!("\"\\u0030{value}\\n\"");
+                let bases = [
+                    format!("\"0x{value:x}\""),
+                    format!("\"0X{value:X}\""),
+                    format!("\"0o{value:o}\""),
+                    format!("\"0b{value:b}\""),
+                ];
+                let decimal = [value.to_string(), format!("\" {value:0100}\""), escaped];
+                for json in decimal.iter().chain(&bases) {
+                    assert_eq!(magnitude(json), expected, "{json}");
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn only_digits_have_a_value_below_a_base() {
+        for byte in 0..=u8::MAX {
+            let value = Some(u32::from(value_of(byte))).filter(|value| *value < 16);
+            assert_eq!(value, char::from(byte).to_digit(16), "{byte}");
+        }
+    }
 }

@@ -57,12 +57,13 @@ pub fn read_inputs(file: &Path, bytes_max: u64) -> anyhow::Result<Zeroizing<Vec<
     if is_witness(&bytes) {
         return Ok(bytes);
     }
-    let mut text = zkpnet_text::decode(&bytes)
+    let text = zkpnet_text::view(&bytes)
         .map_err(|error| anyhow!("{} is neither JSON nor a witness: it {error}", file.display()))?;
     ensure!(!text.trim().is_empty(), "{} is empty", file.display());
     // Skipping the values allows numbers of any size, but only reading them finds a trailing comma.
     let Err(skipped) = serde_json::from_str::<IgnoredAny>(&text) else {
-        return Ok(Zeroizing::new(std::mem::take(&mut *text).into_bytes()));
+        let changed = (text.as_ptr() != bytes.as_ptr()).then(|| text.as_bytes().to_vec());
+        return Ok(changed.map_or(bytes, Zeroizing::new));
     };
     let read = parse_json(text.as_bytes()).err();
     let error = read.filter(|it| it.to_string().starts_with("trailing comma")).unwrap_or(skipped);

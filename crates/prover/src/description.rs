@@ -4,8 +4,8 @@ use std::io::Cursor;
 
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
-use zeroize::Zeroizing;
 use zkpnet_circom::{Curve, FormatError, InputLayout, Inputs, Schema, Symbols, Witness};
+use zkpnet_text::Text;
 use zkpnet_witness::GeneratorError;
 
 use crate::platform::BuiltInError;
@@ -48,24 +48,24 @@ pub struct Details {
 }
 
 /// What a client sends for a task.
-pub(super) enum Given {
-    Json(Zeroizing<String>),
+pub(super) enum Given<'a> {
+    Json(Text<'a>),
     Witness(Witness),
 }
 
-impl Given {
-    pub(super) fn read(inputs: &[u8]) -> Result<Self, WitnessError> {
+impl<'a> Given<'a> {
+    pub(super) fn read(inputs: &'a [u8]) -> Result<Self, WitnessError> {
         if is_witness(inputs) {
             return Witness::read(Cursor::new(inputs))
                 .map(Self::Witness)
                 .map_err(WitnessError::File);
         }
-        zkpnet_text::decode(inputs).map(Self::Json).map_err(|_| WitnessError::NotText)
+        zkpnet_text::view(inputs).map(Self::Json).map_err(|_| WitnessError::NotText)
     }
 
     /// The text, if the inputs are JSON.
-    pub(super) fn json(inputs: &[u8]) -> Option<Zeroizing<String>> {
-        (!is_witness(inputs)).then(|| zkpnet_text::decode(inputs).ok())?
+    pub(super) fn json(inputs: &'a [u8]) -> Option<Text<'a>> {
+        (!is_witness(inputs)).then(|| zkpnet_text::view(inputs).ok())?
     }
 }
 

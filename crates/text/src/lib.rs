@@ -8,6 +8,7 @@
 mod target;
 
 use std::io;
+use std::ops::Deref;
 
 use zeroize::Zeroizing;
 
@@ -31,17 +32,42 @@ impl From<TextError> for io::Error {
     }
 }
 
+/// The text of some bytes. It may be secret.
+pub enum Text<'a> {
+    Utf8(&'a str),
+    Converted(Zeroizing<String>),
+}
+
+impl Deref for Text<'_> {
+    type Target = str;
+
+    fn deref(&self) -> &str {
+        match self {
+            Self::Utf8(text) => text,
+            Self::Converted(text) => text,
+        }
+    }
+}
+
 /// Decodes the bytes, and removes their byte order mark. The text may be secret, so no other copy
 /// of it is made.
 ///
 /// # Errors
 /// Fails if the bytes have another encoding.
 pub fn decode(bytes: &[u8]) -> Result<Zeroizing<String>, TextError> {
+    Ok(match view(bytes)? {
+        Text::Utf8(text) => Zeroizing::new(text.to_owned()),
+        Text::Converted(text) => text,
+    })
+}
+
+/// As [`decode`], without a copy of UTF-8.
+pub fn view(bytes: &[u8]) -> Result<Text<'_>, TextError> {
     // This can be valid UTF-8, and a parser would then complain about an invisible character.
     if let [1..=0x7f, 0, ..] | [0, 1..=0x7f, ..] = bytes {
         return Err(TextError::Unmarked);
     }
-    target::decode(bytes)
+    target::view(bytes)
 }
 
 /// For a string from a library's caller. Rust and Node.js keep the mark when they read a file.
@@ -50,9 +76,9 @@ pub fn without_mark(text: &str) -> &str {
     text.strip_prefix('\u{feff}').unwrap_or(text)
 }
 
-pub(crate) fn from_utf8(bytes: &[u8]) -> Result<Zeroizing<String>, TextError> {
+pub(crate) fn from_utf8(bytes: &[u8]) -> Result<Text<'_>, TextError> {
     match str::from_utf8(bytes) {
-        Ok(text) => Ok(Zeroizing::new(without_mark(text).to_owned())),
+        Ok(text) => Ok(Text::Utf8(without_mark(text))),
         Err(error) => Err(TextError::NotUtf8 { offset: error.valid_up_to() }),
     }
 }

@@ -6,11 +6,11 @@ use encoding_rs::{DecoderResult, Encoding, UTF_8};
 use encoding_rs_io::DecodeReaderBytesBuilder;
 use zeroize::Zeroizing;
 
-use crate::{TextError, from_utf8};
+use crate::{Text, TextError, from_utf8};
 
 const BUFFER_BYTES: usize = 1024;
 
-pub(crate) fn decode(bytes: &[u8]) -> Result<Zeroizing<String>, TextError> {
+pub(crate) fn view(bytes: &[u8]) -> Result<Text<'_>, TextError> {
     let mut decoder = match Encoding::for_bom(bytes) {
         Some((encoding, _)) if encoding != UTF_8 => encoding.new_decoder_with_bom_removal(),
         _ => return from_utf8(bytes),
@@ -20,7 +20,7 @@ pub(crate) fn decode(bytes: &[u8]) -> Result<Zeroizing<String>, TextError> {
     let mut text = Zeroizing::new(String::with_capacity(room.ok_or(TextError::NotUtf16)?));
     match decoder.decode_to_string_without_replacement(bytes, &mut text, true) {
         // The mark of UTF-32 begins with that of UTF-16, and its text then has many zeros.
-        (DecoderResult::InputEmpty, _) if !text.contains('\0') => Ok(text),
+        (DecoderResult::InputEmpty, _) if !text.contains('\0') => Ok(Text::Converted(text)),
         _ => Err(TextError::NotUtf16),
     }
 }

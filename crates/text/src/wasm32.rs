@@ -3,7 +3,7 @@
 
 use std::io::{self, Read};
 
-pub(crate) use crate::from_utf8 as decode;
+pub(crate) use crate::from_utf8 as view;
 
 pub fn reader(file: impl Read) -> io::Result<impl Read> {
     Ok(file)

@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use zeroize::Zeroizing;
 use zkpnet_api::json::{Json, NotWhole, shown_key};
-use zkpnet_text::TextError;
+use zkpnet_text::{Text, TextError};
 
 /// The most values in one body. This is ten times the most leaves of a tree, so that a tree that is
 /// slightly too large gets an error about its size.
@@ -67,8 +67,8 @@ fn parse_with(bytes: &[u8], verbatim: Option<(&'static str, usize)>) -> Result<J
 }
 
 /// The text of a body in UTF-8 or UTF-16, without its byte order mark.
-pub(crate) fn text_of(bytes: &[u8]) -> Result<Zeroizing<String>, JsonError> {
-    zkpnet_text::decode(bytes).map_err(JsonError::NotText)
+pub(crate) fn text_of(bytes: &[u8]) -> Result<Text<'_>, JsonError> {
+    zkpnet_text::view(bytes).map_err(JsonError::NotText)
 }
 
 fn malformed(error: &serde_json::Error) -> JsonError {
