@@ -10,6 +10,7 @@
 
 pub mod constraints;
 mod encoding;
+mod key_points;
 mod lagrange;
 mod matrices;
 mod prover;
@@ -19,6 +20,7 @@ mod verifier;
 mod witness;
 
 pub use self::encoding::{PROOF_BYTES, ProofBytes, ProofFormatError, VerifyError};
+pub use self::key_points::has_valid_points;
 pub use self::prover::{PrepareError, ProveError, Proven, Prover};
 pub use self::reference_verifier::{ReferenceVerifier, VerifyingKeyError};
 pub use self::setup::generate_parameters;

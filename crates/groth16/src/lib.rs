@@ -43,7 +43,7 @@ pub mod circom {
 pub mod bls12_381 {
     pub use zkpnet_bellman::{
         PROOF_BYTES, ProofBytes, Proven, Prover, ReferenceVerifier, Verifier, generate_parameters,
-        values_of,
+        has_valid_points, values_of,
     };
 }
 

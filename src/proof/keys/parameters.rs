@@ -8,6 +8,7 @@ use group::prime::PrimeCurveAffine as _;
 use pairing::Engine as _;
 use std::io::{self, Cursor, Read, Seek, SeekFrom};
 use zkpnet_builtin::constraints::Shape;
+use zkpnet_groth16::bls12_381::has_valid_points;
 
 const G1_BYTES: usize = 96;
 const G2_BYTES: usize = 192;
@@ -21,8 +22,13 @@ pub(super) fn read(
     points: PointChecks,
 ) -> io::Result<Parameters<Bls12>> {
     check_sizes(Cursor::new(bytes), shape)?;
-    let parameters = Parameters::read(bytes, points == PointChecks::Full)?;
+    let parameters = Parameters::read(bytes, false)?;
     if points == PointChecks::Full {
+        if !has_valid_points(&parameters) {
+            // bellman's slow check names the group.
+            let named = Parameters::<Bls12>::read(bytes, true).err();
+            return Err(named.unwrap_or_else(|| io::Error::other("a point is invalid")));
+        }
         check_pairs(&parameters)?;
     }
     Ok(parameters)
@@ -96,7 +102,7 @@ mod tests {
     use rand_chacha::ChaCha20Rng;
     use rand_core::SeedableRng as _;
     use std::ops::Range;
-    use std::sync::LazyLock;
+    use std::sync::{Arc, LazyLock};
     use zkpnet_groth16::bls12_381::{Prover, generate_parameters};
     use zkpnet_groth16::{KeygenProgress, Stop, circom};
 
@@ -236,6 +242,42 @@ mod tests {
                 let made = prover.prove(Root, rng, &Stop::new());
                 let is_withheld = matches!(made, Err(zkpnet_groth16::ProveError::OtherCircuit));
                 prop_assert!(made.is_ok() || (is_withheld && file != *KEY));
+            }
+        }
+    }
+
+    /// The first point of a curve whose x is a small number. It is not in the subgroup.
+    fn outside<P: group::GroupEncoding>() -> P {
+        let point = |x| {
+            let mut bytes = P::Repr::default();
+            bytes.as_mut()[0] = 0x80;
+            *bytes.as_mut().last_mut().unwrap() = x;
+            Option::from(P::from_bytes_unchecked(&bytes))
+        };
+        (1..).find_map(point).unwrap()
+    }
+
+    #[test]
+    fn one_point_outside_of_its_subgroup_is_found_in_any_list_of_any_length() {
+        let valid = read(&KEY, &SHAPE, PointChecks::Full).unwrap();
+        for length in [None, Some(300)] {
+            let mut long = valid.clone();
+            if let Some(length) = length {
+                long.h = vec![G1Affine::generator(); length].into();
+                long.b_g2 = vec![G2Affine::generator(); length].into();
+            }
+            assert!(has_valid_points(&long));
+            for list in 0..5 {
+                let mut key = long.clone();
+                match [&mut key.h, &mut key.l, &mut key.a, &mut key.b_g1].get_mut(list) {
+                    Some(points) => Arc::make_mut(points)[0] = outside(),
+                    None => Arc::make_mut(&mut key.b_g2)[0] = outside(),
+                }
+                assert!(!has_valid_points(&key), "{list}");
+                if length.is_none() {
+                    assert!(read(&written(&key), &SHAPE, PointChecks::AlreadyDone).is_ok());
+                    assert!(read(&written(&key), &SHAPE, PointChecks::Full).is_err());
+                }
             }
         }
     }
