@@ -1,16 +1,16 @@
 //! Restores a backup as the first member of a new cluster. The whole file is checked before
-//! anything is written, and so is the data key. The restored ledger must have the state hash from
-//! the manifest before a node can start with it.
+//! anything is written, and so is the data key. Each part that is then written must have the hash
+//! from the manifest before a node can start with it.
 
-use super::check::{check_data_key, examine};
+use super::check::{Checked, check_data_key, examine};
 use super::container::{BackupError, KeyEntry, Manifest, PartKind, io_error, open};
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
 use zkpnet_base::system::make_private_folder;
-use zkpnet_ledger::{BlobId, Digest, Ledger, Record, TaskId, TaskStatus};
-use zkpnet_raft::{ClusterId, Founder, RestorePlan, StartError};
+use zkpnet_ledger::{BlobId, Ledger, TaskId, TaskStatus};
+use zkpnet_raft::{ClusterId, Founder, RestorePlan, StartError, state_hash_of};
 use zkpnet_sealing::{DataKey, OpenError};
 use zkpnet_store::{Holding, SENT_KEY_BYTES_MAX, Store, UsedBlob};
 
@@ -60,7 +60,7 @@ pub struct Restored {
     pub losses: Losses,
 }
 
-/// Restores a backup. Blocks while the backup is read twice and written twice.
+/// Restores a backup. Blocks while the backup is read twice, and its ledger is written twice.
 ///
 /// # Errors
 /// If the file is not a complete backup, the data key is not the correct one, or the folder is not
@@ -72,13 +72,11 @@ pub fn restore(
 ) -> Result<Restored, BackupError> {
     // What is wrong with the key is reported after what is wrong with the backup.
     let checked = examine(path, DataKey::load(&request.key_file).ok().flatten().as_ref())?;
-    let manifest = checked.manifest;
+    let Checked { manifest, ledger, lost, missing, .. } = checked;
     if on_other_key == OnOtherKey::Fail {
         check_data_key(&request.key_file, &manifest.data_key_print)?;
     }
-    let state_hash = hex::FromHex::from_hex(&manifest.state_hash)
-        .map(Digest)
-        .map_err(|_| BackupError::damaged(path, "its manifest has no state hash"))?;
+    check_state_hash(path, &ledger, &manifest)?;
     let begun = RestorePlan::begin(&request.raft_dir)?;
     let data_key = DataKey::load_or_create(&request.key_file)?;
     make_private_folder(&request.keys_dir).map_err(io_error("creating", &request.keys_dir))?;
@@ -90,20 +88,18 @@ pub fn restore(
     };
     // A sealed secret names its key, so any task's id shows whether that key is known.
     let is_unknown = |sealed: &[u8]| is_sealed_otherwise(TaskId(Default::default()), sealed);
-    let webhooks = checked.ledger.webhooks();
+    let webhooks = ledger.webhooks();
     let webhooks = webhooks.filter(|it| it.secrets.iter().any(|it| is_unknown(&it.sealed))).count();
-    // Writing the files builds the ledger again, so this one must be gone by then.
-    let (tasks, open) = tasks_of(checked.ledger);
     let mut open_tasks = 0;
     let mut is_lost = |task: TaskId, sealed: &[u8]| {
         let is_lost = is_sealed_otherwise(task, sealed);
-        open_tasks += u64::from(is_lost && open.binary_search(&task).is_ok());
+        open_tasks += u64::from(is_lost && ledger.task(task).is_some_and(|task| task.is_open()));
         is_lost
     };
     let mut write_ledger =
-        |image: &mut dyn Read| begun.write(image, state_hash, &request.founder, &mut is_lost);
+        |image: &mut dyn Read| begun.write(image, &request.founder, &mut is_lost);
     let cluster = unpack(path, &manifest, request, &store, &mut write_ledger)?;
-    let mut lost = [checked.lost, checked.missing].concat();
+    let mut lost = [lost, missing].concat();
     lost.retain(|blob| !store.has_sound(blob.id));
     let listed = store.list_as_lost(&cluster, &lost);
     listed.map_err(|error| io_error("writing", &request.keys_dir)(io::Error::other(error)))?;
@@ -116,7 +112,17 @@ pub fn restore(
     };
     let missing = manifest.keys.iter().filter(is_missing).cloned().collect();
     let losses = Losses { blobs: lost, open_tasks, webhooks };
-    Ok(Restored { cluster, tasks, missing, manifest, losses })
+    Ok(Restored { cluster, tasks: tasks_of(&ledger), missing, manifest, losses })
+}
+
+/// The stored records have the manifest's hash. This checks that the ledger built from them has it
+/// too. A ledger that has applied no command stores no record, but has one in memory.
+fn check_state_hash(path: &Path, ledger: &Ledger, manifest: &Manifest) -> Result<(), BackupError> {
+    let found = state_hash_of(ledger)?;
+    if manifest.records == 0 || hex::encode(found.0) == manifest.state_hash {
+        return Ok(());
+    }
+    Err(BackupError::other_state(path, found, &manifest.state_hash))
 }
 
 /// Writes the ledger and the blobs of a checked backup. Returns the id of the new cluster.
@@ -130,7 +136,7 @@ fn unpack(
     let mut container = open(path)?;
     let mut cluster = None;
     let mut keys = manifest.keys.iter().filter(|key| key.included);
-    for _ in &manifest.parts {
+    for checked in &manifest.parts {
         let mut part = container.next_part()?;
         match part.kind() {
             PartKind::Ledger => {
@@ -163,9 +169,11 @@ fn unpack(
                 let failed = io_error("writing", &request.keys_dir);
                 stored.map_err(|error| part.failure_or(failed(io::Error::other(error))))?;
             }
-            PartKind::Manifest => break,
+            PartKind::Manifest => {}
         }
-        part.end()?;
+        if part.end()? != *checked {
+            return Err(BackupError::damaged(path, "it has changed since it was checked"));
+        }
     }
     let cluster = cluster.ok_or_else(|| BackupError::damaged(path, "it has no ledger"))?;
     Ok(cluster.to_string())
@@ -178,15 +186,8 @@ fn bind_data_key(path: &Path, print: &str) -> Result<(), BackupError> {
     file.sync_all().map_err(io_error("syncing", path))
 }
 
-/// The number of tasks in each status, and the sorted ids of the open ones.
-fn tasks_of(ledger: Ledger) -> (BTreeMap<TaskStatus, u64>, Vec<TaskId>) {
-    let (mut tasks, mut open) = (BTreeMap::new(), Vec::new());
-    for record in ledger.records() {
-        if let Record::Task(task) = record {
-            *tasks.entry(task.status()).or_default() += 1;
-            open.extend(task.is_open().then_some(task.id));
-        }
-    }
-    drop(ledger);
-    (tasks, open)
+/// The number of tasks in each status that has any.
+fn tasks_of(ledger: &Ledger) -> BTreeMap<TaskStatus, u64> {
+    let counts = TaskStatus::ALL.into_iter().map(|status| (status, ledger.count(status)));
+    counts.filter(|(_, count)| *count > 0).collect()
 }

@@ -17,7 +17,7 @@ mod rewrite;
 
 use self::rewrite::ChangedKeys;
 use super::files::{DatabaseFile, View, guarded};
-use super::snapshot::{self, Item, SnapshotReader, SnapshotWriter, body_key};
+use super::snapshot::{self, Item, SnapshotWriter, body_key};
 use super::types::{LogId, StoreError, StoredMembership};
 use parking_lot::Mutex;
 use redb::{
@@ -244,11 +244,11 @@ impl LedgerStore {
         Ok(())
     }
 
-    /// Replaces everything with a snapshot's content, durably and in one transaction. A crash
+    /// Replaces everything with a snapshot's items, durably and in one transaction. A crash
     /// leaves either the old state or the new one. Blocks.
     pub(super) fn replace(
         &self,
-        snapshot: &mut SnapshotReader,
+        next_item: &mut dyn FnMut() -> Result<Option<Item>, StoreError>,
         progress: &Progress,
     ) -> Result<(), StoreError> {
         let file = &*self.file;
@@ -259,7 +259,7 @@ impl LedgerStore {
         {
             let mut records = transaction.open_table(RECORDS).map_err(file.failed("replacing"))?;
             let mut bodies = transaction.open_table(BODIES).map_err(file.failed("replacing"))?;
-            while let Some(item) = snapshot.next_item()? {
+            while let Some(item) = next_item()? {
                 let (table, key, value) = match &item {
                     Item::Record { key, value } => (&mut records, key, value),
                     Item::Body { key, value } => (&mut bodies, key, value),

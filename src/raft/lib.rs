@@ -30,6 +30,7 @@
 
 mod addresses;
 mod batch;
+mod batching_hasher;
 mod clock;
 mod compaction;
 mod copies;
@@ -70,7 +71,7 @@ pub use membership::{
 };
 pub use offline::{
     Founder, ImageError, ImageSummary, InspectedMember, InspectedSnapshot, Inspection, LedgerImage,
-    RestorePlan, SalvageError, Salvaged, inspect, read_image, salvage,
+    RestorePlan, SalvageError, Salvaged, inspect, read_image, salvage, state_hash_of,
 };
 pub use service::{Committed, Deliver, RaftService};
 pub use state_machine::{AppliedEvents, AppliedNotice, EventStream};

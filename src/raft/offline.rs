@@ -7,7 +7,7 @@ mod inspection;
 mod recovery;
 mod restore;
 
-pub use image::{ImageError, ImageSummary, LedgerImage, read_image};
+pub use image::{ImageError, ImageSummary, LedgerImage, read_image, state_hash_of};
 pub use inspection::{InspectedMember, InspectedSnapshot, Inspection, inspect};
 pub use recovery::{SalvageError, Salvaged, salvage};
 pub use restore::{Founder, RestorePlan};

@@ -16,11 +16,12 @@
 //! fsynced after that. Only the newest snapshot is kept. A transfer that still reads an older one
 //! has that file open.
 
+use super::batching_hasher::BatchingHasher;
 use super::files::{file_error, sync_directory};
 use super::types::{SnapshotMeta, StoreError};
 use parking_lot::Mutex;
 use std::fs::{self, File};
-use std::io::{BufReader, BufWriter, Read, Seek, SeekFrom, Write};
+use std::io::{BufReader, BufWriter, ErrorKind, Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use zkpnet_base::codec;
@@ -41,7 +42,7 @@ const BUFFER_BYTES: usize = 1 << 20;
 pub(super) struct SnapshotWriter<W = BufWriter<File>> {
     path: PathBuf,
     out: W,
-    hasher: blake3::Hasher,
+    hasher: BatchingHasher,
     records: u64,
     bodies: u64,
 }
@@ -69,7 +70,7 @@ impl<W: Write> SnapshotWriter<W> {
         let mut writer = Self {
             path: path.to_owned(),
             out,
-            hasher: blake3::Hasher::new(),
+            hasher: BatchingHasher::default(),
             records: 0,
             bodies: 0,
         };
@@ -116,7 +117,7 @@ impl<W: Write> SnapshotWriter<W> {
 
     fn put(&mut self, bytes: &[u8]) -> Result<(), StoreError> {
         self.hasher.update(bytes);
-        self.out.write_all(bytes).map_err(file_error(&self.path, "writing"))
+        self.out.write_all(bytes).map_err(|error| file_error(&self.path, "writing")(error))
     }
 }
 
@@ -130,10 +131,10 @@ pub(super) enum Item {
 /// Reads a snapshot from its beginning. Its content is valid only if the end is reached without an
 /// error.
 #[derive(Debug)]
-pub(super) struct SnapshotReader<R = BufReader<File>> {
+pub(super) struct SnapshotReader<R = File> {
     path: PathBuf,
-    source: R,
-    hasher: blake3::Hasher,
+    source: BufReader<R>,
+    hasher: BatchingHasher,
     meta: SnapshotMeta,
     records: u64,
     bodies: u64,
@@ -142,8 +143,7 @@ pub(super) struct SnapshotReader<R = BufReader<File>> {
 
 impl SnapshotReader {
     pub(super) fn open(path: &Path) -> Result<Self, StoreError> {
-        let file = File::open(path).map_err(file_error(path, "opening"))?;
-        Self::new(BufReader::with_capacity(BUFFER_BYTES, file), path)
+        Self::new(File::open(path).map_err(file_error(path, "opening"))?, path)
     }
 }
 
@@ -152,14 +152,14 @@ impl<R: Read> SnapshotReader<R> {
     pub(super) fn new(source: R, path: &Path) -> Result<Self, StoreError> {
         let mut reader = Self {
             path: path.to_owned(),
-            source,
-            hasher: blake3::Hasher::new(),
+            source: BufReader::with_capacity(BUFFER_BYTES, source),
+            hasher: BatchingHasher::default(),
             meta: SnapshotMeta::default(),
             records: 0,
             bodies: 0,
             has_ended: false,
         };
-        if reader.take(MAGIC.len())? != MAGIC {
+        if reader.array::<{ MAGIC.len() }>()? != *MAGIC {
             return Err(reader.refused("it does not begin like a snapshot of this version"));
         }
         let length = reader.length(VALUE_BYTES_MAX)?;
@@ -184,7 +184,7 @@ impl<R: Read> SnapshotReader<R> {
         if self.has_ended {
             return Ok(None);
         }
-        let kind = self.take(1)?;
+        let kind: [u8; 1] = self.array()?;
         if kind == [KIND_END] {
             self.end()?;
             return Ok(None);
@@ -194,7 +194,7 @@ impl<R: Read> SnapshotReader<R> {
         codec::open_frame(&value).map_err(|error| {
             self.refused(format!("item {} is damaged: {error}", hex::encode(&key)))
         })?;
-        match kind.as_slice() {
+        match kind {
             [KIND_RECORD] => {
                 self.records += 1;
                 Ok(Some(Item::Record { key, value }))
@@ -258,7 +258,7 @@ impl<R: Read> SnapshotReader<R> {
             )));
         }
         let computed = self.hasher.finalize();
-        if self.take(blake3::OUT_LEN)? != computed.as_bytes() {
+        if self.array::<{ blake3::OUT_LEN }>()? != *computed.as_bytes() {
             return Err(self.refused("its hash does not match its content"));
         }
         let mut more = [0];
@@ -273,8 +273,7 @@ impl<R: Read> SnapshotReader<R> {
     }
 
     fn length(&mut self, max: u32) -> Result<usize, StoreError> {
-        let bytes = self.take(4)?;
-        let length = bytes.first_chunk().copied().map_or(u32::MAX, u32::from_le_bytes);
+        let length = u32::from_le_bytes(self.array()?);
         if length > max {
             return Err(
                 self.refused(format!("it has a part of {length} bytes, at most {max} are allowed"))
@@ -284,19 +283,31 @@ impl<R: Read> SnapshotReader<R> {
     }
 
     fn count(&mut self) -> Result<u64, StoreError> {
-        let bytes = self.take(8)?;
-        Ok(bytes.first_chunk().copied().map_or(u64::MAX, u64::from_le_bytes))
+        self.array().map(u64::from_le_bytes)
     }
 
+    fn array<const N: usize>(&mut self) -> Result<[u8; N], StoreError> {
+        let mut bytes = [0; N];
+        self.fill(&mut bytes).map(|()| bytes)
+    }
+
+    /// The length may be damaged, so the memory grows only with what is there.
     fn take(&mut self, length: usize) -> Result<Vec<u8>, StoreError> {
         let mut bytes = Vec::new();
-        let read = (&mut self.source).take(length as u64).read_to_end(&mut bytes);
-        let read = read.map_err(file_error(&self.path, "reading"))?;
-        if read < length {
-            return Err(self.refused("it is cut short"));
+        for start in (0..length).step_by(BUFFER_BYTES) {
+            bytes.resize(length.min(start + BUFFER_BYTES), 0);
+            self.fill(&mut bytes[start..])?;
         }
-        self.hasher.update(&bytes);
         Ok(bytes)
+    }
+
+    fn fill(&mut self, bytes: &mut [u8]) -> Result<(), StoreError> {
+        self.source.read_exact(bytes).map_err(|error| match error.kind() {
+            ErrorKind::UnexpectedEof => self.refused("it is cut short"),
+            _ => file_error(&self.path, "reading")(error),
+        })?;
+        self.hasher.update(bytes);
+        Ok(())
     }
 
     fn refused(&self, detail: impl Into<String>) -> StoreError {

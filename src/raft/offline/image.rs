@@ -143,6 +143,16 @@ pub fn read_image(
     Ok((seen.summary(applied, records, bodies), ledger))
 }
 
+/// The state hash that a node computes for this ledger, from the records as this version stores
+/// them.
+pub fn state_hash_of(ledger: &Ledger) -> Result<Digest, StoreError> {
+    let mut hash = StreamingStateHash::default();
+    for record in ledger.stored_records() {
+        hash.add(&record.key(), &codec::encode(&record)?);
+    }
+    Ok(hash.digest())
+}
+
 /// Collects the summary while records are written or read.
 #[derive(Default)]
 struct Seen {

@@ -12,11 +12,11 @@
 
 use super::{NO_LIMITS, SNAPSHOT_BYTES_MAX};
 use crate::files::{RESTORE_UNFINISHED, file_error, sync_directory};
+use crate::ledger_store::{LedgerStore, Progress};
 use crate::log::LogStore;
 use crate::snapshot::{Item, SnapshotDirectory, SnapshotReader, SnapshotWriter, task_of_input};
-use crate::state_machine::{self, StateMachine};
 use crate::types::{
-    ClusterId, Member, NodeId, SnapshotMeta, StartError, StoreError, StoredMembership,
+    ClusterId, LogId, Member, NodeId, SnapshotMeta, StartError, StoreError, StoredMembership,
 };
 use openraft::storage::RaftLogStorage as _;
 use openraft::{Membership, Vote};
@@ -25,7 +25,7 @@ use std::fs;
 use std::io::Read;
 use std::path::{Path, PathBuf};
 use zkpnet_base::codec;
-use zkpnet_ledger::{Digest, TaskId};
+use zkpnet_ledger::TaskId;
 
 /// A new file system contains this directory.
 const LOST_AND_FOUND: &str = "lost+found";
@@ -78,17 +78,17 @@ impl RestorePlan {
     }
 
     /// Creates the files of `founder` from an image that was checked before, and returns the id of
-    /// the new cluster. Blocks.
+    /// the new cluster. Blocks. Before [`Self::finish`], the caller must confirm that the image had
+    /// the same bytes as then.
     ///
     /// Empties each sealed input for which `is_lost` holds. No key opens an empty input, so its
     /// task fails instead of waiting for one.
     ///
     /// # Errors
-    /// The ledger in the image does not have the hash `state_hash`, or the disk fails.
+    /// The image is damaged, or the disk fails.
     pub fn write(
         &self,
         image: &mut dyn Read,
-        state_hash: Digest,
         founder: &Founder,
         is_lost: &mut dyn FnMut(TaskId, &[u8]) -> bool,
     ) -> Result<ClusterId, StartError> {
@@ -106,26 +106,7 @@ impl RestorePlan {
             cluster: Some(cluster),
             store: Some(log.store_id()),
         };
-        let meta = publish(directory, image, founder.node, member, is_lost)?;
-        let Some(last) = meta.last_log_id else {
-            return Err(StoreError::Inconsistent {
-                file: directory.clone(),
-                detail: "the image has no applied entry".to_owned(),
-            }
-            .into());
-        };
-        // Nothing reads the events.
-        let (sink, _events) = state_machine::channel(1);
-        let machine = StateMachine::open(directory, SNAPSHOT_BYTES_MAX, sink)?;
-        let made = machine.reader().state_hash().map(|(_, hash)| hash);
-        if made != Some(state_hash) {
-            let made = made.map_or_else(|| "none".to_owned(), |hash| hash.to_string());
-            let detail = format!("its state hash is {made}, but {state_hash} was expected");
-            return Err(
-                StoreError::Inconsistent { file: directory.join("ledger.redb"), detail }.into()
-            );
-        }
-        machine.flush()?;
+        let last = write_ledger(directory, image, founder.node, member, is_lost)?;
         let vote = Vote::new(last.leader_id.term + 1, founder.node);
         runtime.block_on(async {
             log.join_cluster(cluster).await?;
@@ -149,40 +130,50 @@ impl RestorePlan {
     }
 }
 
-/// Writes the image as a published snapshot of a cluster with one member. The state machine
-/// installs it when it is opened.
-fn publish(
+/// Writes the image to the ledger's file and to a published snapshot, for a cluster with one
+/// member. Both are durable afterwards. Returns the image's last entry.
+fn write_ledger(
     directory: &Path,
     image: &mut dyn Read,
     node: NodeId,
     member: Member,
     is_lost: &mut dyn FnMut(TaskId, &[u8]) -> bool,
-) -> Result<SnapshotMeta, StoreError> {
+) -> Result<LogId, StoreError> {
     let snapshots = SnapshotDirectory::open(&directory.join("snapshots"), SNAPSHOT_BYTES_MAX)?;
     let mut reader = SnapshotReader::new(image, directory)?;
-    let last = reader.meta().last_log_id;
+    let last = reader.meta().last_log_id.ok_or_else(|| StoreError::Inconsistent {
+        file: directory.to_owned(),
+        detail: "the image has no applied entry".to_owned(),
+    })?;
     let membership =
         Membership::new(vec![BTreeSet::from([node])], BTreeMap::from([(node, member)]));
-    let index = last.map_or(0, |id| id.index);
+    let progress =
+        Progress { applied: Some(last), membership: StoredMembership::new(Some(last), membership) };
     let meta = SnapshotMeta {
-        last_log_id: last,
-        last_membership: StoredMembership::new(last, membership),
-        snapshot_id: format!("{index}-{}", uuid::Uuid::now_v7().simple()),
+        last_log_id: progress.applied,
+        last_membership: progress.membership.clone(),
+        snapshot_id: format!("{}-{}", last.index, uuid::Uuid::now_v7().simple()),
     };
     let part = snapshots.part();
     let mut writer = SnapshotWriter::create(&part, &meta)?;
-    while let Some(item) = reader.next_item()? {
-        match item {
-            Item::Record { key, value } => writer.record(&key, &value)?,
-            Item::Body { key, value } => match (task_of_input(&key), codec::open_frame(&value)) {
-                (Some(task), Ok(sealed)) if is_lost(task, sealed) => {
-                    writer.body(&key, &codec::frame_bytes(&[]))?;
+    let mut next_item = || -> Result<Option<Item>, StoreError> {
+        let mut item = reader.next_item()?;
+        match &mut item {
+            Some(Item::Record { key, value }) => writer.record(key, value)?,
+            Some(Item::Body { key, value }) => {
+                if let (Some(task), Ok(sealed)) = (task_of_input(key), codec::open_frame(value))
+                    && is_lost(task, sealed)
+                {
+                    *value = codec::frame_bytes(&[]);
                 }
-                _ => writer.body(&key, &value)?,
-            },
+                writer.body(key, value)?;
+            }
+            None => {}
         }
-    }
+        Ok(item)
+    };
+    LedgerStore::open(&directory.join("ledger.redb"))?.replace(&mut next_item, &progress)?;
     writer.finish()?;
     snapshots.publish(&part, &meta)?;
-    Ok(meta)
+    Ok(last)
 }

@@ -83,7 +83,8 @@ impl Core {
         let progress = Progress { applied: meta.last_log_id, membership: meta.last_membership };
         let mut state = self.state.lock();
         self.has_failed.store(true, Ordering::Release);
-        self.store.replace(&mut SnapshotReader::open(path)?, &progress)?;
+        let mut snapshot = SnapshotReader::open(path)?;
+        self.store.replace(&mut || snapshot.next_item(), &progress)?;
         self.pending.lock().clear();
         self.rules.store(ledger.rules().0, Ordering::Release);
         // Freeing a large ledger takes long, so no lock is held for it. That comes before the new

@@ -7,6 +7,7 @@ mod archived;
 mod bundles;
 mod damage;
 mod deployment;
+mod empty_ledger;
 mod followers;
 mod hosts;
 mod interrupted;
