@@ -1,6 +1,6 @@
 //! The scalars and the two groups of a pairing-friendly curve.
 //!
-//! `blst` does their arithmetic on BLS12-381, and arkworks on BN254.
+//! `blst` does their arithmetic on BLS12-381. On BN254, arkworks adds, and `msm` multiplies.
 
 use std::ops::{Add, Mul};
 
@@ -27,13 +27,16 @@ pub type Point2<G> = <<G as Groups>::Group2 as Curve>::Affine;
 /// A group whose scalars are `F`.
 pub trait Group<F>: MsmCurve {
     type Projective: Copy
+        + Send
         + PartialEq
         + Add<Output = Self::Projective>
-        + Mul<F, Output = Self::Projective>
         + From<Self::Affine>
         + Into<Self::Affine>;
 
     fn generator() -> Self::Projective;
+
+    /// A multiple of a point of the group. Both can be secret.
+    fn times(point: Self::Projective, scalar: &F) -> Self::Projective;
 
     fn projective(point: Self::Affine) -> Self::Projective {
         point.into()
@@ -52,23 +55,33 @@ pub(crate) fn powers_of_three<F, C: Group<F>>(len: usize) -> Vec<Affine<C::Field
     Xyzz::all_to_affine(&Vec::from_iter(powers.take(len)))
 }
 
-/// Implements [`Group`] with a library's projective point, and its trait that has the generator.
+/// Implements [`Group`] with a library's projective point, its trait that has the generator, and a
+/// multiplication.
 macro_rules! group {
-    ($group:ty, $scalar:ty, $projective:ty, $library:path) => {
+    ($group:ty, $scalar:ty, $projective:ty, $library:path, $times:expr) => {
         impl Group<$scalar> for $group {
             type Projective = $projective;
 
             fn generator() -> $projective {
                 <$projective as $library>::generator()
             }
+
+            fn times(point: $projective, scalar: &$scalar) -> $projective {
+                let times: fn($projective, $scalar) -> $projective = $times;
+                times(point, *scalar)
+            }
         }
     };
 }
 
-group!(bls12_381::G1, blstrs::Scalar, blstrs::G1Projective, group::Group);
-group!(bls12_381::G2, blstrs::Scalar, blstrs::G2Projective, group::Group);
-group!(bn254::G1, ark_bn254::Fr, ark_bn254::G1Projective, ark_ec::PrimeGroup);
-group!(bn254::G2, ark_bn254::Fr, ark_bn254::G2Projective, ark_ec::PrimeGroup);
+group!(bls12_381::G1, blstrs::Scalar, blstrs::G1Projective, group::Group, Mul::mul);
+group!(bls12_381::G2, blstrs::Scalar, blstrs::G2Projective, group::Group, Mul::mul);
+group!(bn254::G1, ark_bn254::Fr, ark_bn254::G1Projective, ark_ec::PrimeGroup, |point, scalar| {
+    Self::sum_of_multiples(&[(point, scalar)])
+});
+group!(bn254::G2, ark_bn254::Fr, ark_bn254::G2Projective, ark_ec::PrimeGroup, |point, scalar| {
+    Self::sum_of_multiples(&[(point, scalar)])
+});
 
 impl Groups for ark_bls12_381::Bls12_381 {
     type Fr = blstrs::Scalar;

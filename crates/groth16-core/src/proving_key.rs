@@ -4,7 +4,7 @@
 //! 2. Compute the quotient h with NTTs. Keys of bellman and of snarkjs need it in different bases,
 //!    so each has its [`QapReduction`].
 //! 3. Compute the MSMs for A, B and C.
-//! 4. Blind the proof.
+//! 4. Blind the proof. Most of this needs only A or B, and runs beside the MSM for C.
 //!
 //! All work runs on the caller's rayon pool. None of it runs in constant time: the duration of a
 //! proof reveals how many values of the witness are zero, one, small or equal. The witness, the
@@ -21,7 +21,7 @@ use zkpnet_algebra::wiped::Wiped;
 use zkpnet_algebra::{Instructions, MemoryBound};
 
 use crate::Stop;
-use crate::blinding::blind;
+use crate::blinding::Blinder;
 use crate::curves::Points;
 use crate::query::Query;
 
@@ -156,6 +156,8 @@ impl<G: Groups, R: QapReduction<Fr = G::Fr>> ProvingKey<G, R> {
         let integers = timed(clock, &mut converting, || R::integers(witness));
         times.products += converting;
         let PhaseTimes { fft, msm_a, msm_b, msm_c, .. } = &mut times;
+        // `α + Σa`, `β + Σb` and `Σl + Σh` are the proof of the paper for `r = s = 0`.
+        let blinder = Blinder::<G>::new([t, u]);
         let point_c = || -> Result<_, Failure> {
             check(stop)?;
             let h = timed(clock, fft, || reduction.quotient(evaluations));
@@ -164,26 +166,22 @@ impl<G: Groups, R: QapReduction<Fr = G::Fr>> ProvingKey<G, R> {
         };
         let mut point_b = || -> Result<_, Failure> {
             check(stop)?;
-            Ok(timed(clock, msm_b, || self.b.msm::<G::Fr>(&queries.b, &integers, &[], merges)))
+            let sum =
+                timed(clock, msm_b, || self.b.msm::<G::Fr>(&queries.b, &integers, &[], merges));
+            Ok(blinder.b(G::Group2::projective(self.beta2) + sum.into()))
         };
         let mut point_a = || -> Result<_, Failure> {
             check(stop)?;
-            Ok(timed(clock, msm_a, || self.a.msm::<G::Fr>(&queries.a, &integers, &[], merges)))
+            let sum =
+                timed(clock, msm_a, || self.a.msm::<G::Fr>(&queries.a, &integers, &[], merges));
+            Ok(blinder.a(G::Group1::projective(self.alpha1) + sum.into()))
         };
-        let (c, (b, a)) = if reduction.sizes().1 > OVERLAPPING_DOMAIN_MAX {
-            (point_c(), (point_b(), point_a()))
-        } else {
-            rayon::join(point_c, || rayon::join(point_b, point_a))
+        let sums = || match reduction.sizes().1 > OVERLAPPING_DOMAIN_MAX {
+            true => (point_c(), (point_b(), point_a())),
+            false => rayon::join(point_c, || rayon::join(point_b, point_a)),
         };
-        Ok((self.assemble(&Points { a: a?, b: b?, c: c? }, t, u), times))
-    }
-
-    /// Assembles the proof from the MSMs, and blinds it. `α + Σa`, `β + Σb` and `Σl + Σh` are the
-    /// proof of the paper for `r = s = 0`.
-    pub fn assemble(&self, sums: &Points<G>, t: &G::Fr, u: &G::Fr) -> Points<G> {
-        let a = G::Group1::projective(self.alpha1) + sums.a.into();
-        let b = G::Group2::projective(self.beta2) + sums.b.into();
-        blind(a, b, sums.c, self.delta2, [t, u])
+        let ((c, (b, a)), delta) = rayon::join(sums, || blinder.delta(self.delta2));
+        Ok((a?.finish(b?, delta, c?), times))
     }
 
     /// Computes tables of multiples of the points, of at most `bytes_max` bytes. Calls `pause`

@@ -2,11 +2,14 @@
 
 pub mod bls12_381;
 pub mod bn254;
+mod chord;
 pub mod pairing;
 
 use zeroize::DefaultIsZeroes;
 
 use crate::field::BaseField;
+
+pub use self::chord::Chord;
 
 /// An affine point. `(0, 0)` is on no curve and stands for the point at infinity, as in `blst`.
 #[derive(Clone, Copy, PartialEq)]
@@ -54,6 +57,26 @@ impl<F: BaseField> Xyzz<F> {
             return Self::INFINITY;
         }
         Xyzz { x: point.x, y: point.y, zz: F::ONE, zzz: F::ONE }
+    }
+
+    /// Takes the point `(x / z², y / z³)`.
+    pub(crate) fn from_jacobian([x, y, z]: [F; 3]) -> Self {
+        let zz = z.square();
+        Xyzz { x, y, zz, zzz: zz.mul(&z) }
+    }
+
+    pub(crate) fn to_jacobian(self) -> [F; 3] {
+        [self.x.mul(&self.zz), self.y.mul(&self.zzz), self.zz]
+    }
+
+    pub(crate) fn negated_if(&self, wanted: bool) -> Self {
+        Xyzz { y: self.y.negated_if(wanted), ..*self }
+    }
+
+    /// The image under a map that only multiplies each affine coordinate by a constant.
+    pub(crate) fn scaled(&self, map: impl Fn(&Affine<F>) -> Affine<F>) -> Self {
+        let Affine { x, y } = map(&Affine { x: self.x, y: self.y });
+        Xyzz { x, y, ..*self }
     }
 
     pub fn double(&self) -> Self {

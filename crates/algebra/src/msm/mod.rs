@@ -38,6 +38,7 @@ mod reduce;
 mod repeated;
 mod scalars;
 mod scale;
+mod straus;
 mod subgroup;
 mod sum;
 mod vector;

@@ -383,11 +383,16 @@ fn a_blinded_proof_holds_and_has_other_points() {
 fn a_first_sum_of_zero_is_blinded_like_others() {
     let circuit = MixedCircuit::new(3, 1);
     let parameters = key(&circuit, 17);
-    let prover = Prover::new(circuit.blank(), &parameters).unwrap();
-    let (a, b, c) = (-parameters.vk.alpha_g1, parameters.vk.beta_g2, parameters.vk.alpha_g1);
+    let mut prover = Prover::new(circuit.blank(), &parameters).unwrap();
+    let with = |prover: &Prover, t, u| {
+        let circuit = circuit.clone();
+        prover.prove_with(circuit, &t, &u, &MemoryBound::ANY, &Stop::new(), &still).unwrap().proof
+    };
     let one = Scalar::ONE;
+    let Proof { a, c, .. } = with(&prover, one, Scalar::ZERO);
+    prover.key.alpha1 = (parameters.vk.alpha_g1.to_curve() - a).to_affine();
     for (t, u) in [(one, one), (one.double(), one), (-one, one.double())] {
-        let proof = prover.key.assemble(&Points { a, b, c }, &t, &u);
+        let proof = with(&prover, t, u);
         assert!(!bool::from(proof.a.is_identity() | proof.b.is_identity()));
         // Before it is blinded, the product of A and B is zero, and C is the sum.
         let added = (proof.c.to_curve() - c).to_affine();
