@@ -104,7 +104,7 @@ impl<E: Engine> Powers<E> {
             return Err(SetupError::NoPowers);
         }
         if test_keys == TestKeys::Refuse {
-            check_powers(&tau, alpha1, beta1)?;
+            check_powers::<E::Group1>(&tau, alpha1, beta1)?;
         }
         if !same_ratio::<E>([one1, beta1], [one2, beta2]) {
             return contradicts(List::Beta2);

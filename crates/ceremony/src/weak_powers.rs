@@ -4,18 +4,22 @@ use std::io::{Read, Seek};
 
 use ark_ec::AffineRepr;
 use zkpnet_circom::{PowersContribution, Ptau};
-use zkpnet_groth16_core::curves::{Engine, same_ratio};
+use zkpnet_groth16_core::curves::{ArkBridge, Engine, same_ratio};
 use zkpnet_groth16_core::points::{Point, in_group};
 use zkpnet_groth16_core::zkey::weak_keys::{Factor, History, damaged, history, is_small_multiple};
 
 use crate::SetupError;
 
 /// Checks what the points of the first phase show. `tau` has the powers of tau from 1 on.
-pub(crate) fn check_powers<A: Point>(tau: &[A], alpha: A, beta: A) -> Result<(), SetupError> {
-    let one = A::generator();
-    let secrets: Vec<A> = [one, alpha, beta].into_iter().chain(tau.get(1).copied()).collect();
+pub(crate) fn check_powers<C: ArkBridge>(
+    tau: &[C::Point],
+    alpha: C::Point,
+    beta: C::Point,
+) -> Result<(), SetupError> {
+    let one = C::Point::generator();
+    let secrets: Vec<_> = [one, alpha, beta].into_iter().chain(tau.get(1).copied()).collect();
     let has_small_ratio = (1..secrets.len())
-        .any(|i| secrets[..i].iter().any(|before| is_small_multiple(*before, secrets[i])));
+        .any(|i| secrets[..i].iter().any(|before| is_small_multiple::<C>(*before, secrets[i])));
     if has_small_ratio || has_known_power(tau.get(1..).unwrap_or_default(), alpha, beta) {
         return Err(SetupError::PublicPowers);
     }
@@ -48,7 +52,7 @@ pub(crate) fn check_powers_record<E: Engine>(
     };
     for (place, secret) in secrets.into_iter().enumerate() {
         let factors: Vec<_> = records.iter().map(|record| factor(record, place)).collect();
-        match history(secret, &factors, began_with_one, |_| false) {
+        match history::<E::Group1>(secret, &factors, began_with_one, |_| false) {
             Some(History::Secret) => {}
             Some(History::Public) if records.iter().all(|record| record.is_beacon) => {
                 return Err(SetupError::OnlyBeacons);

@@ -31,7 +31,7 @@ pub(crate) fn check_points<E: Engine>(
     let (one1, one2) = (E::G1Affine::generator(), E::G2Affine::generator());
     let is_inverse = |secret| is_same_factor::<E>([secret, one1], [one2, key.delta2]);
     refuse_if([tau, key.alpha1, key.beta1].into_iter().any(is_inverse))?;
-    refuse_if(is_small_multiple(tau, key.delta1))?;
+    refuse_if(is_small_multiple::<E::Group1>(tau, key.delta1))?;
     for (list, len) in [(List::Tau1, 2 * domain - 1), (List::Alpha1, domain), (List::Beta1, domain)]
     {
         for_chunks::<E::Group1, SetupError>(
@@ -68,7 +68,7 @@ pub(crate) fn check_records<E: Engine>(
         })
     };
     let second = file.setup_record().map_err(SetupError::key_file)?.contributions;
-    refuse_if(!has_own_factor(key.delta1, &second, is_repeated))
+    refuse_if(!has_own_factor::<E::Group1>(key.delta1, &second, is_repeated))
 }
 
 /// Whether the points of both pairs have the same ratio, with either sign.

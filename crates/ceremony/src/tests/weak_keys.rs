@@ -169,7 +169,7 @@ fn small_secrets_on<E: Engine>() {
     let in_g1 = |secret: E::ScalarField| (E::G1Affine::generator() * secret).into_affine();
     let powers = |[tau, alpha, beta]: [E::ScalarField; 3]| {
         let tau: Vec<_> = (0..7u64).map(|power| in_g1(tau.pow([power]))).collect();
-        check_powers(&tau, in_g1(alpha), in_g1(beta))
+        check_powers::<E::Group1>(&tau, in_g1(alpha), in_g1(beta))
     };
     powers([d, a, b]).unwrap();
     for secrets in [[n(-1), a, b], [n(42), a, b], [psi(2), a, b], [d, n(2), b], [d, a, d * d]] {

@@ -4,6 +4,7 @@ pub mod check;
 pub mod coefficients;
 pub(crate) mod from_arkworks;
 mod reduction;
+mod small_multiples;
 pub mod verifying_key;
 pub mod weak_keys;
 

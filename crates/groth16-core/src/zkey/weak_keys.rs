@@ -7,39 +7,20 @@
 //! These checks find mistakes. The maker of a key can always keep or publish its secrets, or remove
 //! its record, and no check shows that.
 
-use std::collections::HashSet;
 use std::io::{Read, Seek};
-use std::iter::successors;
 
-use ark_ec::{AffineRepr, CurveGroup};
+use ark_ec::AffineRepr;
 use zkpnet_circom::{ContributionRecord, FormatError, Zkey};
 
 use crate::LoadError;
-use crate::curves::{Engine, VerifyingKey, same_ratio};
+use crate::curves::{ArkBridge, Engine, VerifyingKey, same_ratio};
 use crate::hash_rng::HashRng;
-use crate::points::{Point, in_group};
+use crate::points::in_group;
 
-/// The largest numerator and denominator of a fraction that counts as small.
-const FRACTION_MAX: usize = 64;
-/// The largest integer that counts as small.
-const INTEGER_MAX: usize = 1 << 14;
+pub use super::small_multiples::is_small_multiple;
+
 /// A record that ends with more public factors than this counts as public. This bounds the work.
 const PUBLIC_FACTORS_MAX: usize = 64;
-
-/// Whether `point` is `base` times a small integer or a small fraction, with either sign.
-pub fn is_small_multiple<A: Point>(base: A, point: A) -> bool {
-    // Opposite points have the same x.
-    let walk = |first: A::Group, step: A, count: usize| {
-        let points: Vec<_> = successors(Some(first), |sum| Some(*sum + step)).take(count).collect();
-        A::Group::normalize_batch(&points).into_iter().map(|point| point.x())
-    };
-    let small: HashSet<_> = walk(A::zero().into(), base, FRACTION_MAX + 1).collect();
-    // Baby-step giant-step: one of these strides ends among the small multiples.
-    let stride = base.mul_bigint([2 * FRACTION_MAX as u64]).into_affine();
-    let first = point.into_group() - base.mul_bigint([INTEGER_MAX as u64]);
-    let strides = walk(first, stride, INTEGER_MAX / FRACTION_MAX + 1);
-    walk(point.into(), point, FRACTION_MAX).chain(strides).any(|x| small.contains(&x))
-}
 
 /// Checks what the verifying key shows.
 ///
@@ -48,24 +29,24 @@ pub fn is_small_multiple<A: Point>(base: A, point: A) -> bool {
 pub fn check_points<E: Engine>(key: &VerifyingKey<E>) -> Result<(), LoadError> {
     let VerifyingKey { alpha1, beta1, beta2, gamma2, delta1, delta2, .. } = *key;
     let (one1, one2) = (E::G1Affine::generator(), E::G2Affine::generator());
+    let is_small_in_g1 = is_small_multiple::<E::Group1>;
+    let is_small_in_g2 = is_small_multiple::<E::Group2>;
     // A key that came as `KeyPoints` has beta and delta only in G2.
     let follows_alpha = |in_g1: E::G1Affine, in_g2| {
         if in_g1.is_zero() {
             same_ratio::<E>([one1, alpha1], [one2, in_g2])
         } else {
-            is_small_multiple(alpha1, in_g1)
+            is_small_in_g1(alpha1, in_g1)
         }
     };
     // In the keys of snarkjs, gamma is the generator.
-    let is_public = |point| {
-        is_small_multiple(one2, point) || (gamma2 != one2 && is_small_multiple(gamma2, point))
-    };
-    if is_small_multiple(one1, alpha1) || is_public(beta2) || follows_alpha(beta1, beta2) {
+    let is_public =
+        |point| is_small_in_g2(one2, point) || (gamma2 != one2 && is_small_in_g2(gamma2, point));
+    if is_small_in_g1(one1, alpha1) || is_public(beta2) || follows_alpha(beta1, beta2) {
         Err(LoadError::PublicPowers)
     } else if [gamma2.x(), one2.x()].contains(&delta2.x()) {
         Err(LoadError::NoContribution)
-    } else if is_public(delta2) || is_small_multiple(beta2, delta2) || follows_alpha(delta1, delta2)
-    {
+    } else if is_public(delta2) || is_small_in_g2(beta2, delta2) || follows_alpha(delta1, delta2) {
         Err(LoadError::PublicDelta)
     } else {
         Ok(())
@@ -112,29 +93,29 @@ pub enum History {
 /// Programs other than snarkjs record nothing, and later contributions then begin with a secret.
 /// `began_with_one` tells such records from complete ones. `is_repeated` gets the place of a
 /// factor that seems secret, and can make it count as public.
-pub fn history<A: Point>(
-    secret: A,
+pub fn history<C: ArkBridge>(
+    secret: C::Point,
     factors: &[Factor<'_>],
     began_with_one: impl Fn() -> Option<bool>,
     is_repeated: impl Fn(usize) -> bool,
 ) -> Option<History> {
     let Some(last) = factors.last() else { return Some(History::Secret) };
-    if in_group::<A>(last.after)? != secret {
+    if in_group::<C::Point>(last.after)? != secret {
         return Some(History::Foreign);
     }
     for (place, factor) in factors.iter().enumerate().rev().take(PUBLIC_FACTORS_MAX) {
         let after = in_group(factor.after)?;
-        if is_small_multiple(A::generator(), after) {
+        if is_small_multiple::<C>(C::Point::generator(), after) {
             return Some(History::Public);
         }
-        let [base, product] = factor.ratio.map(in_group::<A>);
+        let [base, product] = factor.ratio.map(in_group::<C::Point>);
         let before = match place.checked_sub(1) {
             Some(before) => in_group(factors[before].after)?,
-            None => A::generator(),
+            None => C::Point::generator(),
         };
         if !factor.is_beacon
-            && !is_small_multiple(base?, product?)
-            && !is_small_multiple(before, after)
+            && !is_small_multiple::<C>(base?, product?)
+            && !is_small_multiple::<C>(before, after)
             && !is_repeated(place)
         {
             return Some(History::Secret);
@@ -162,7 +143,9 @@ pub fn check_record<E: Engine>(
             .then(|| is_factor(from_one))
     };
     let factors: Vec<_> = records.iter().map(Factor::from_delta).collect();
-    match history(key.delta1, &factors, began_with_one, |_| false).ok_or_else(damaged)? {
+    match history::<E::Group1>(key.delta1, &factors, began_with_one, |_| false)
+        .ok_or_else(damaged)?
+    {
         History::Secret => Ok(()),
         History::Public if factors.iter().all(|it| it.is_beacon) => Err(LoadError::OnlyBeacons),
         History::Public => Err(LoadError::PublicDelta),
@@ -171,13 +154,13 @@ pub fn check_record<E: Engine>(
 }
 
 /// Whether a verified record of delta has a factor that is neither public nor repeated.
-pub fn has_own_factor<A: Point>(
-    delta: A,
+pub fn has_own_factor<C: ArkBridge>(
+    delta: C::Point,
     records: &[ContributionRecord],
     is_repeated: impl Fn(&ContributionRecord) -> bool,
 ) -> bool {
     let factors: Vec<_> = records.iter().map(Factor::from_delta).collect();
-    let found = history(delta, &factors, || Some(true), |place| is_repeated(&records[place]));
+    let found = history::<C>(delta, &factors, || Some(true), |place| is_repeated(&records[place]));
     matches!(found, Some(History::Secret))
 }
 
