@@ -1,135 +1,140 @@
-//! The Miller loops of many pairs whose points of G2 are used only once.
+//! Miller loops. The lines depend only on the point of G2, so those of a key are computed once.
 //!
-//! All loops advance in step. So they share each squaring, and one inversion gives all slopes of a
-//! step. Each line is scaled to begin with 1, which saves products. The final exponentiation
-//! removes such factors.
+//! All loops of a product advance in step. So they share each squaring, and one inversion gives all
+//! slopes of a step. Each line is scaled to begin with 1, which saves products. The final
+//! exponentiation removes such factors.
 
-use ark_bn254::{Config, Fq, Fq2, Fq6, Fq12, G1Projective, G2Affine};
+use ark_bn254::{Config, Fq, Fq2, Fq12, G1Affine, G1Projective, G2Affine};
 use ark_ec::bn::BnConfig as _;
-use ark_ff::Zero;
 use zkpnet_algebra::curve::bn254::G2;
-use zkpnet_algebra::curve::{Affine, Curve as _};
+use zkpnet_algebra::curve::{Affine, Chord, Curve as _};
 use zkpnet_algebra::field::BaseField;
+use zkpnet_algebra::wiped::Wiped;
 
+use super::tower;
 use super::twist::psi;
 
-/// The state of one loop, for a point (x, y) of G1.
-struct Pair {
+/// What a step of the loop adds to the multiple of the point Q.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Step {
+    Double,
+    Add,
+    Subtract,
+    /// ψ(Q).
+    AddImage,
+    /// −ψ²(Q).
+    SubtractSecondImage,
+}
+
+fn steps() -> impl Iterator<Item = Step> {
+    let of_digit = |digit: &i8| match digit {
+        0 => &[Step::Double][..],
+        1 => &[Step::Double, Step::Add],
+        _ => &[Step::Double, Step::Subtract],
+    };
+    let digits = Config::ATE_LOOP_COUNT.iter().rev().skip(1);
+    digits.flat_map(of_digit).copied().chain([Step::AddImage, Step::SubtractSecondImage])
+}
+
+/// The line `y = slope · x − offset`.
+#[derive(Clone, Copy, Default)]
+struct Line {
+    slope: Fq2,
+    offset: Fq2,
+}
+
+/// The line of each step, for a point of G2. The identity has none. They can be those of a false
+/// proof, which is as secret as its witness.
+pub(super) struct Lines(Wiped<Line>);
+
+impl Lines {
+    /// `None` if a slope does not exist, which cannot happen within G2.
+    pub(super) fn of_each(points: &[G2Affine]) -> Option<Vec<Self>> {
+        let room = |_| Self(Wiped::with_capacity(Line::default(), steps().count()));
+        let mut all: Vec<Self> = points.iter().map(room).collect();
+        let finite = points.iter().map(G2::coordinates).zip(&mut all);
+        let finite = finite.filter(|(base, _)| !base.is_infinity());
+        let mut walks: Vec<_> =
+            finite.map(|(base, lines)| Walk { base, multiple: base, lines }).collect();
+        for step in steps() {
+            let chords: Vec<_> = walks.iter().map(|walk| walk.chord(step)).collect();
+            for ((walk, chord), slope) in walks.iter_mut().zip(&chords).zip(Chord::slopes(&chords)?)
+            {
+                let offset = slope.mul(&walk.multiple.x).sub(&walk.multiple.y);
+                let x = chord.sum_x(&slope);
+                walk.multiple = Affine { x, y: offset.sub(&slope.mul(&x)) };
+                walk.lines.0.push(Line { slope, offset });
+            }
+        }
+        Some(all)
+    }
+}
+
+/// A point of G2 on its way through the steps.
+struct Walk<'a> {
+    base: Affine<Fq2>,
+    multiple: Affine<Fq2>,
+    lines: &'a mut Lines,
+}
+
+impl Walk<'_> {
+    fn chord(&self, step: Step) -> Chord<Fq2> {
+        let second = match step {
+            Step::Double => self.multiple,
+            Step::Add => self.base,
+            Step::Subtract => self.base.neg(),
+            Step::AddImage => psi(&self.base),
+            Step::SubtractSecondImage => psi(&psi(&self.base)).neg(),
+        };
+        Chord::through(&self.multiple, &second)
+    }
+}
+
+/// A point (x, y) of G1, with the lines that are evaluated at it.
+struct Pair<'a> {
     /// −x / y.
     ratio: Fq,
     /// 1 / y.
     reciprocal: Fq,
-    base: Affine<Fq2>,
-    multiple: Affine<Fq2>,
+    lines: &'a [Line],
 }
 
-/// The product of the loops. `None` if a slope does not exist, which cannot happen within G2.
-pub(super) fn miller_loop(pairs: &[(G1Projective, G2Affine)]) -> Option<Fq12> {
-    let is_finite = |(left, right): &&(G1Projective, G2Affine)| {
-        !Zero::is_zero(left) && *right != G2Affine::identity()
-    };
-    let finite: Vec<_> = pairs.iter().filter(is_finite).collect();
-    let inverses = inverses(finite.iter().map(|(left, _)| left.y).collect())?;
-    let start = |(&&(left, right), inverse): (&&(G1Projective, G2Affine), Fq)| {
-        // The coordinates are Jacobian.
-        let factor = left.z.mul(&inverse);
-        let base = G2::coordinates(&right);
-        let ratio = left.x.mul(&factor).neg();
-        let reciprocal = left.z.square().mul(&factor);
-        Pair { ratio, reciprocal, base, multiple: base }
-    };
-    let mut pairs: Vec<Pair> = finite.iter().zip(inverses).map(start).collect();
-    let mut value = <Fq12 as ark_ff::Field>::ONE;
-    for digit in Config::ATE_LOOP_COUNT.iter().rev().skip(1) {
-        ark_ff::Field::square_in_place(&mut value);
-        step(&mut value, &mut pairs, &tangent)?;
-        match digit {
-            1 => step(&mut value, &mut pairs, &|pair| chord(pair, &pair.base))?,
-            -1 => step(&mut value, &mut pairs, &|pair| chord(pair, &pair.base.neg()))?,
-            _ => {}
+impl<'a> Pair<'a> {
+    /// `None` if one of the points is the identity, so that their pairing is 1.
+    fn new(&(point, lines): &(G1Projective, &'a Lines)) -> Option<Self> {
+        (!point.z.is_zero() && !lines.0.is_empty()).then(|| {
+            // The coordinates are Jacobian. No point of the curve has y = 0.
+            let factor = point.z.mul(&point.y.invert());
+            let ratio = point.x.mul(&factor).neg();
+            Self { ratio, reciprocal: point.z.square().mul(&factor), lines: &lines.0 }
+        })
+    }
+}
+
+/// The product of the loops.
+pub(super) fn miller_loop(pairs: &[(G1Projective, &Lines)]) -> Fq12 {
+    let pairs: Vec<_> = pairs.iter().filter_map(Pair::new).collect();
+    let mut value = tower::ONE;
+    for (place, step) in steps().enumerate() {
+        if step == Step::Double {
+            value = tower::square(&value);
+        }
+        for Pair { ratio, reciprocal, lines } in &pairs {
+            let Line { slope, offset } = &lines[place];
+            value = tower::times_line(&value, &scaled(slope, ratio), &scaled(offset, reciprocal));
         }
     }
-    step(&mut value, &mut pairs, &|pair| chord(pair, &psi(&pair.base)))?;
-    step(&mut value, &mut pairs, &|pair| chord(pair, &psi(&psi(&pair.base)).neg()))?;
-    Some(value)
+    value
 }
 
-/// A line through a pair's multiple, and through a second point.
-struct Line {
-    rise: Fq2,
-    run: Fq2,
-    second_x: Fq2,
-}
-
-fn tangent(pair: &Pair) -> Line {
-    let Affine { x, y } = pair.multiple;
-    let square = x.square();
-    Line { rise: square.add(&square).add(&square), run: y.add(&y), second_x: x }
-}
-
-fn chord(pair: &Pair, second: &Affine<Fq2>) -> Line {
-    let Affine { x, y } = pair.multiple;
-    Line { rise: second.y.sub(&y), run: second.x.sub(&x), second_x: second.x }
-}
-
-/// Multiplies the value by each pair's line, and adds the line's second point to the multiple.
-fn step(value: &mut Fq12, pairs: &mut [Pair], line: &dyn Fn(&Pair) -> Line) -> Option<()> {
-    let lines: Vec<Line> = pairs.iter().map(line).collect();
-    let inverses = inverses(lines.iter().map(|line| BaseField::norm(&line.run)).collect())?;
-    for ((pair, line), inverse) in pairs.iter_mut().zip(&lines).zip(&inverses) {
-        let mut slope = <Fq2 as BaseField>::ZERO;
-        slope.set_div(&line.rise, &line.run, inverse);
-        let Affine { x, y } = pair.multiple;
-        let offset = slope.mul(&x).sub(&y);
-        let next = slope.square().sub(&x).sub(&line.second_x);
-        pair.multiple = Affine { x: next, y: offset.sub(&slope.mul(&next)) };
-        multiply(value, &scaled(&slope, &pair.ratio), &scaled(&offset, &pair.reciprocal));
-    }
-    Some(())
-}
-
-/// The inverse of each element. `None` if one is zero, which arkworks' batch inversion would skip.
-fn inverses(mut elements: Vec<Fq>) -> Option<Vec<Fq>> {
-    let mut earlier = Vec::with_capacity(elements.len());
-    let mut product = <Fq as BaseField>::ONE;
-    for element in &elements {
-        earlier.push(product);
-        product = product.mul(element);
-    }
-    let mut inverse = (!BaseField::is_zero(&product)).then(|| product.invert())?;
-    for (element, earlier) in elements.iter_mut().zip(earlier).rev() {
-        (*element, inverse) = (inverse.mul(&earlier), inverse.mul(element));
-    }
-    Some(elements)
-}
-
+#[inline(never)]
 fn scaled(element: &Fq2, factor: &Fq) -> Fq2 {
     Fq2::new(element.c0.mul(factor), element.c1.mul(factor))
 }
 
-/// Multiplies by `1 + (a + b v) w`, where `w² = v` and `v³ = ξ`.
-fn multiply(value: &mut Fq12, a: &Fq2, b: &Fq2) {
-    let even = value.c0;
-    let odd = value.c1;
-    let [e0, e1, e2] = times_linear(&even, a, b);
-    let [o0, o1, o2] = times_linear(&odd, a, b);
-    value.c0 = Fq6::new(even.c0.add(&times_xi(&o2)), even.c1.add(&o0), even.c2.add(&o1));
-    value.c1 = Fq6::new(odd.c0.add(&e0), odd.c1.add(&e1), odd.c2.add(&e2));
-}
-
-/// The product with `a + b v`.
-#[inline(never)]
-fn times_linear(element: &Fq6, a: &Fq2, b: &Fq2) -> [Fq2; 3] {
-    let Fq6 { c0, c1, c2 } = element;
-    let low = c0.mul(a);
-    let high = c1.mul(b);
-    let middle = c0.add(c1).mul(&a.add(b)).sub(&low).sub(&high);
-    [low.add(&times_xi(&c2.mul(b))), middle, high.add(&c2.mul(a))]
-}
-
-/// The product with `ξ = 9 + i`.
-fn times_xi(element: &Fq2) -> Fq2 {
-    let eight = (0..3).fold(*element, |sum, _| sum.add(&sum));
-    let nine = eight.add(element);
-    Fq2::new(nine.c0.sub(&element.c1), nine.c1.add(&element.c0))
+/// The product of the pairings. `None` as for [`Lines::of_each`].
+pub(super) fn pairing_product(g1: &[G1Affine], g2: &[G2Affine]) -> Option<Fq12> {
+    let lines = Lines::of_each(g2)?;
+    let pairs: Vec<_> = g1.iter().map(|point| G1Projective::from(*point)).zip(&lines).collect();
+    tower::final_exponentiation(&miller_loop(&pairs))
 }

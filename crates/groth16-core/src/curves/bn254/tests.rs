@@ -1,10 +1,11 @@
-//! Compares the arithmetic of batches with that of arkworks.
+//! Compares the arithmetic of verification with that of arkworks.
 
 use super::factor::{Factor, sum_of_multiples};
-use super::miller::miller_loop;
+use super::miller::{Lines, miller_loop};
+use super::tower::final_exponentiation;
 use super::twist::is_in_subgroup;
-use ark_bn254::{Bn254, Fq2, Fr, G1Affine, G1Projective, G2Affine, G2Projective, g2};
-use ark_ec::pairing::{MillerLoopOutput, Pairing};
+use ark_bn254::{Bn254, Fq2, Fr, G1Affine, G1Projective, G2Affine, g2};
+use ark_ec::pairing::Pairing;
 use ark_ec::{AffineRepr, CurveConfig, CurveGroup};
 use ark_ff::{BigInt, BigInteger, PrimeField, UniformRand, Zero};
 use rand_chacha::ChaCha20Rng;
@@ -43,13 +44,13 @@ fn the_miller_loops_give_the_product_of_the_pairings() {
     let odd = [(left, right), (left, right), (left, -right), (G1Projective::zero(), right)];
     let pairs: Vec<_> = odd.into_iter().chain([(left, G2Affine::zero()), random()]).collect();
     for count in 0..=pairs.len() {
-        let value = MillerLoopOutput(miller_loop(&pairs[..count]).unwrap());
-        let (g1, g2): (Vec<G1Projective>, Vec<G2Projective>) =
-            pairs[..count].iter().map(|(left, right)| (*left, right.into_group())).unzip();
-        assert_eq!(Bn254::final_exponentiation(value), Some(Bn254::multi_pairing(g1, g2)));
+        let (g1, g2): (Vec<G1Projective>, Vec<G2Affine>) = pairs[..count].iter().copied().unzip();
+        let lines = Lines::of_each(&g2).unwrap();
+        let value = miller_loop(&Vec::from_iter(g1.iter().copied().zip(&lines)));
+        assert_eq!(final_exponentiation(&value), Some(Bn254::multi_pairing(g1, g2).0));
     }
     let vertical = G2Affine::new_unchecked(right.x, Fq2::zero());
-    assert_eq!(miller_loop(&[(left, right), (left, vertical)]), None);
+    assert!(Lines::of_each(&[right, vertical]).is_none());
 }
 
 #[test]
