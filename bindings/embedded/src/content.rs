@@ -63,9 +63,9 @@ enum Place<'a> {
     Memory(Cursor<&'a [u8]>),
 }
 
-pub(crate) trait Reader: Read + Seek {}
+pub(crate) trait Reader: Read + Seek + Send {}
 
-impl<T: Read + Seek> Reader for T {}
+impl<T: Read + Seek + Send> Reader for T {}
 
 impl Opened<'_> {
     /// Begins at the first byte.

@@ -3,6 +3,7 @@
 
 use std::io::{self, BufReader, Read, Seek, SeekFrom, Take, Write};
 
+use crate::SharedFile;
 use crate::foreign::{is_not, read_head};
 
 /// How many sections a file may have. A `.zkey` has ten.
@@ -55,6 +56,7 @@ pub trait AnyFile: Read + Seek {}
 impl<T: Read + Seek> AnyFile for T {}
 
 /// An open file, whose sections can be read one after the other.
+#[derive(Clone)]
 pub struct Sections<R> {
     file: R,
     /// The number, the offset and the length of each section.
@@ -69,6 +71,13 @@ impl<R: Read + Seek> Sections<R> {
 
     pub(crate) fn as_any_file(&mut self) -> Sections<&mut dyn AnyFile> {
         Sections { file: &mut self.file, table: self.table.clone() }
+    }
+
+    pub(crate) fn shared(&mut self) -> Sections<SharedFile<'_>>
+    where
+        R: Send,
+    {
+        Sections { file: SharedFile::new(&mut self.file), table: self.table.clone() }
     }
 
     /// Reads the table of sections, and checks that all of them are within the file.

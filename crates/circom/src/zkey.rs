@@ -114,6 +114,7 @@ impl Curve {
 }
 
 /// An open key, whose parts can be read one after the other.
+#[derive(Clone)]
 pub struct Zkey<R> {
     header: ZkeyHeader,
     pub(crate) sections: Sections<R>,
@@ -136,6 +137,14 @@ impl<R: Read + Seek> Zkey<R> {
     /// not for each caller.
     pub fn as_any_file(&mut self) -> Zkey<&mut dyn AnyFile> {
         Zkey { header: self.header.clone(), sections: self.sections.as_any_file() }
+    }
+
+    /// As [`Self::as_any_file`]. Threads can read clones of the result at the same time.
+    pub fn shared(&mut self) -> Zkey<crate::SharedFile<'_>>
+    where
+        R: Send,
+    {
+        Zkey { header: self.header.clone(), sections: self.sections.shared() }
     }
 
     /// The sizes and the points that enter every proof.

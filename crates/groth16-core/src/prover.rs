@@ -7,15 +7,15 @@ use ark_bls12_381::Bls12_381;
 use ark_bn254::Bn254;
 use rand_core::{CryptoRng, CryptoRngCore, RngCore};
 use zkpnet_algebra::{Instructions, MemoryBound};
-use zkpnet_circom::{Curve, R1cs, Witness, Zkey};
+use zkpnet_circom::{Curve, R1cs, SharedFile, Witness, Zkey};
 
 use crate::progress::{KeygenProgress, Stop, Watch};
 use crate::proving_key::{Clock, PhaseTimes, Shortcuts};
 use crate::qap::CircomProvingKey;
 use crate::r1cs::terms::Source;
 use crate::verifier::KnownCurve;
-use crate::zkey::check::{KeyFile, check_curve, check_lists, compare_sizes};
-use crate::zkey::verifying_key::read_admitted_key;
+use crate::zkey::check::{check_curve, check_lists, compare_sizes};
+use crate::zkey::verifying_key::{admit, read_points};
 use crate::{LoadError, PointChecks, Proof, ProveError, TestKeys, Verifier, prepared, qap};
 
 /// The constraints and the key of a circuit, ready for proofs.
@@ -41,29 +41,43 @@ macro_rules! with_key {
 
 fn read_on<E: KnownCurve>(
     r1cs: Option<&R1cs>,
-    file: &mut KeyFile<'_>,
+    file: &Zkey<SharedFile<'_>>,
     checks: PointChecks,
     test_keys: TestKeys,
     instructions: Instructions,
 ) -> Result<(Box<CircomProvingKey<E>>, Verifier), LoadError> {
-    let vk = read_admitted_key::<E>(file, test_keys)?;
-    r1cs.map_or(Ok(()), |r1cs| compare_sizes(file.header(), &r1cs.header()))?;
-    if checks == PointChecks::Full {
-        let watch = Watch { progress: &KeygenProgress::default(), stop: &Stop::new() };
-        check_lists(r1cs.map(Source::Loaded).as_mut(), file, &vk, watch)?;
-        prepared::check::check::<E>(r1cs.map(Source::Loaded).as_mut(), file, watch)?;
-    }
-    Ok((Box::new(qap::load(r1cs, file, &vk, instructions)?), Verifier::from_checked(&vk)))
+    let vk = read_points::<E>(&mut file.clone().as_any_file())?;
+    let verifier = || -> Result<_, LoadError> {
+        admit(&vk, &mut file.clone().as_any_file(), test_keys)?;
+        Ok(Verifier::from_checked(&vk))
+    };
+    let key = || -> Result<_, LoadError> {
+        r1cs.map_or(Ok(()), |r1cs| compare_sizes(file.header(), &r1cs.header()))?;
+        if checks == PointChecks::Full {
+            let mut file = file.clone();
+            let file = &mut file.as_any_file();
+            let watch = Watch { progress: &KeygenProgress::default(), stop: &Stop::new() };
+            check_lists(r1cs.map(Source::Loaded).as_mut(), file, &vk, watch)?;
+            prepared::check::check::<E>(r1cs.map(Source::Loaded).as_mut(), file, watch)?;
+        }
+        Ok(Box::new(qap::load(r1cs, file, &vk, instructions)?))
+    };
+    // Work that takes long begins only for an admitted key.
+    let (verifier, key) = match checks == PointChecks::AlreadyDone && qap::is_small(file) {
+        true => rayon::join(verifier, key),
+        false => (Ok(verifier()?), key()),
+    };
+    verifier.and_then(|verifier| Ok((key?, verifier)))
 }
 
 impl Prover {
-    /// Reads a key, in chunks.
+    /// Reads a key, in chunks, on the current rayon pool.
     ///
     /// # Errors
     /// Fails if the key is damaged or for another circuit, or if anyone could forge proofs with it.
     pub fn load(
         r1cs: &R1cs,
-        file: Zkey<impl Read + Seek>,
+        file: Zkey<impl Read + Seek + Send>,
         checks: PointChecks,
     ) -> Result<Self, LoadError> {
         Self::open(Some(r1cs), file, checks, TestKeys::Refuse)
@@ -78,11 +92,11 @@ impl Prover {
     /// As [`Prover::load`], except for what `test_keys` admits.
     pub fn open(
         r1cs: Option<&R1cs>,
-        mut file: Zkey<impl Read + Seek>,
+        mut file: Zkey<impl Read + Seek + Send>,
         checks: PointChecks,
         test_keys: TestKeys,
     ) -> Result<Self, LoadError> {
-        Self::read(r1cs, file.as_any_file(), checks, test_keys, Instructions::Best)
+        Self::read(r1cs, file.shared(), checks, test_keys, Instructions::Best)
     }
 
     /// As [`Prover::load`], with the given instructions. They change the time of a proof and
@@ -92,11 +106,11 @@ impl Prover {
     /// As [`Prover::load`].
     pub fn with_instructions(
         r1cs: &R1cs,
-        mut file: Zkey<impl Read + Seek>,
+        mut file: Zkey<impl Read + Seek + Send>,
         checks: PointChecks,
         instructions: Instructions,
     ) -> Result<Self, LoadError> {
-        Self::read(Some(r1cs), file.as_any_file(), checks, TestKeys::Refuse, instructions)
+        Self::read(Some(r1cs), file.shared(), checks, TestKeys::Refuse, instructions)
     }
 
     /// This function and [`Prover::prove_with`] have no type parameters, so that this crate
@@ -105,7 +119,7 @@ impl Prover {
     #[inline(never)]
     fn read(
         r1cs: Option<&R1cs>,
-        mut file: KeyFile<'_>,
+        file: Zkey<SharedFile<'_>>,
         checks: PointChecks,
         test_keys: TestKeys,
         instructions: Instructions,
@@ -113,11 +127,11 @@ impl Prover {
         r1cs.map_or(Ok(()), |r1cs| check_curve(file.header(), &r1cs.header()))?;
         let (key, verifier) = match file.header().curve {
             Curve::Bls12_381 => {
-                let (key, verifier) = read_on(r1cs, &mut file, checks, test_keys, instructions)?;
+                let (key, verifier) = read_on(r1cs, &file, checks, test_keys, instructions)?;
                 (AnyKey::Bls12_381(key), verifier)
             }
             Curve::Bn254 => {
-                let (key, verifier) = read_on(r1cs, &mut file, checks, test_keys, instructions)?;
+                let (key, verifier) = read_on(r1cs, &file, checks, test_keys, instructions)?;
                 (AnyKey::Bn254(key), verifier)
             }
         };

@@ -9,7 +9,7 @@ use zkpnet_algebra::msm::BasesBuilder;
 use zkpnet_algebra::ntt::Evaluations;
 use zkpnet_algebra::wiped::Wiped;
 use zkpnet_algebra::{Instructions, MemoryBound};
-use zkpnet_circom::{Part, ProofPoints, R1cs, Witness, Zkey};
+use zkpnet_circom::{Part, ProofPoints, R1cs, SharedFile, Witness, Zkey};
 
 use crate::blinding::blinding_factors;
 use crate::curves::{ArkBridge, Engine, VerifyingKey};
@@ -111,30 +111,45 @@ fn read_query<C: ArkBridge>(
     Ok(Query { wires, bases: points.finish() })
 }
 
+/// Whether a key loads in a moment, and its matrices take little memory while they are built.
+pub(crate) fn is_small(file: &Zkey<SharedFile<'_>>) -> bool {
+    const POINTS_MAX: u32 = 1 << 17;
+    const COEFFICIENT_BYTES_MAX: u64 = 16 << 20;
+    file.header().wires.max(file.header().domain) <= POINTS_MAX
+        && file
+            .clone()
+            .part(Part::Coefficients)
+            .is_ok_and(|part| part.left() <= COEFFICIENT_BYTES_MAX)
+}
+
 /// Reads the rest of the key whose verifying key this is. The constraints have the key's sizes.
-/// This checks no point.
+/// This checks no point. Each list is read by one thread.
 pub(crate) fn load<E: Engine>(
     r1cs: Option<&R1cs>,
-    file: &mut Zkey<impl Read + Seek>,
+    file: &Zkey<SharedFile<'_>>,
     vk: &VerifyingKey<E>,
     instructions: Instructions,
 ) -> Result<CircomProvingKey<E>, LoadError> {
     check_size::<E>(file.header())?;
-    let constraints = match r1cs {
-        Some(r1cs) => Constraints::from_r1cs(r1cs)?,
-        None => coefficients::read(file)?,
+    let constraints = || -> Result<_, LoadError> {
+        Ok(match r1cs {
+            Some(r1cs) => Constraints::from_r1cs(r1cs)?,
+            None => coefficients::read(&mut file.clone())?,
+        })
     };
-    let size = file.header().domain as usize;
-    let domain = Domain::<E::Fr>::new(size, instructions).ok_or(LoadError::TooLarge)?;
-    let (a, b) =
-        (read_query(file, Part::A, instructions)?, read_query(file, Part::B2, instructions)?);
-    let (prepared, c) = match file.preparation()? {
-        Some(preparation) => {
-            let (prepared, c) = Prepared::read::<E>(file, preparation, &domain, instructions)?;
-            (Some(prepared), c)
-        }
-        None => (None, read_l_and_h::<E>(file, vk.ic.len(), &domain, instructions)?),
+    let a = || read_query(&mut file.clone(), Part::A, instructions);
+    let b = || read_query(&mut file.clone(), Part::B2, instructions);
+    let c = || read_c::<E>(&mut file.clone(), vk.ic.len(), instructions);
+    let queries = || rayon::join(c, || rayon::join(b, a));
+    // Large matrices are built first, so that their lists are gone before the points come.
+    let (constraints, (c, (b, a))) = match is_small(file) {
+        true => rayon::join(constraints, queries),
+        false => (Ok(constraints()?), queries()),
     };
+    let constraints = constraints?;
+    let a = a?;
+    let b = b?;
+    let QueryC { domain, prepared, query: c } = c?;
     Ok(proving_key::ProvingKey {
         reduction: CircomReduction { constraints, domain, prepared },
         a,
@@ -145,6 +160,30 @@ pub(crate) fn load<E: Engine>(
         delta2: E::Group2::from_ark(&vk.delta2),
         instructions,
     })
+}
+
+/// The points for C, and what decides their order.
+struct QueryC<E: Engine> {
+    domain: Domain<E::Fr>,
+    prepared: Option<Prepared>,
+    query: Query<E::Group1>,
+}
+
+fn read_c<E: Engine>(
+    file: &mut Zkey<impl Read + Seek>,
+    first_private: usize,
+    instructions: Instructions,
+) -> Result<QueryC<E>, LoadError> {
+    let size = file.header().domain as usize;
+    let domain = Domain::<E::Fr>::new(size, instructions).ok_or(LoadError::TooLarge)?;
+    let (prepared, query) = match file.preparation()? {
+        Some(preparation) => {
+            let (prepared, query) = Prepared::read::<E>(file, preparation, &domain, instructions)?;
+            (Some(prepared), query)
+        }
+        None => (None, read_l_and_h::<E>(file, first_private, &domain, instructions)?),
+    };
+    Ok(QueryC { domain, prepared, query })
 }
 
 /// The points of the private wires, followed by those of H.

@@ -150,7 +150,7 @@ impl Loader {
     }
 
     /// As [`Self::load`], with the key's content from `key`. That may have prepared points, too.
-    pub fn load_from(self, key: Zkey<impl Read + Seek>) -> Result<Circuit, LoadError> {
+    pub fn load_from(self, key: Zkey<impl Read + Seek + Send>) -> Result<Circuit, LoadError> {
         let (checks, test_keys) = (self.checks, self.test_keys);
         let shortcuts = self.shortcuts;
         Circuit::from_parts(self.witness_calculator()?, key, checks, test_keys, shortcuts)
@@ -160,14 +160,17 @@ impl Loader {
 impl Circuit {
     /// Loads a key alone, from a reader that may borrow its content.
     #[doc(hidden)]
-    pub fn from_key(key: Zkey<impl Read + Seek>, test_keys: TestKeys) -> Result<Self, LoadError> {
+    pub fn from_key(
+        key: Zkey<impl Read + Seek + Send>,
+        test_keys: TestKeys,
+    ) -> Result<Self, LoadError> {
         let calculator = WitnessCalculator::from_key(key.header());
         Self::from_parts(calculator, key, POINT_CHECKS, test_keys, environment::shortcuts())
     }
 
     fn from_parts(
         mut calculator: WitnessCalculator,
-        key: Zkey<impl Read + Seek>,
+        key: Zkey<impl Read + Seek + Send>,
         checks: PointChecks,
         test_keys: TestKeys,
         shortcuts: Shortcuts,

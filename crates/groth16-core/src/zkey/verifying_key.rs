@@ -17,17 +17,34 @@ pub fn read_admitted_key<E: Engine>(
     file: &mut Zkey<impl Read + Seek>,
     test_keys: TestKeys,
 ) -> Result<VerifyingKey<E>, LoadError> {
-    let key = read_verifying_key(file, test_keys)?;
-    if test_keys == TestKeys::Refuse {
-        check_record(&key, file)?;
-    }
+    let key = read_points(file)?;
+    admit(&key, file, test_keys)?;
     Ok(key)
+}
+
+/// The checks that [`read_admitted_key`] adds to [`read_points`].
+pub(crate) fn admit<E: Engine>(
+    key: &VerifyingKey<E>,
+    file: &mut Zkey<impl Read + Seek>,
+    test_keys: TestKeys,
+) -> Result<(), LoadError> {
+    check_key(key, test_keys)?;
+    if test_keys == TestKeys::Refuse { check_record(key, file) } else { Ok(()) }
 }
 
 /// Reads the points that enter every proof, and those of the verifying key.
 pub fn read_verifying_key<E: Engine>(
     file: &mut Zkey<impl Read + Seek>,
     test_keys: TestKeys,
+) -> Result<VerifyingKey<E>, LoadError> {
+    let key = read_points(file)?;
+    check_key(&key, test_keys)?;
+    Ok(key)
+}
+
+/// Checks only that the points are in their groups. The key may allow forged proofs.
+pub(crate) fn read_points<E: Engine>(
+    file: &mut Zkey<impl Read + Seek>,
 ) -> Result<VerifyingKey<E>, LoadError> {
     fn point<A: Point>(name: &str, bytes: &[u8]) -> Result<A, LoadError> {
         let point: A = finite(name, from_zkey(bytes, true))?;
@@ -40,7 +57,7 @@ pub fn read_verifying_key<E: Engine>(
         Ok(())
     })?;
     let ZkeyHeader { alpha1, beta1, beta2, gamma2, delta1, delta2, .. } = file.header();
-    let key = VerifyingKey {
+    Ok(VerifyingKey {
         alpha1: point("alpha1", alpha1)?,
         beta1: point("beta1", beta1)?,
         beta2: point("beta2", beta2)?,
@@ -48,9 +65,7 @@ pub fn read_verifying_key<E: Engine>(
         delta1: point("delta1", delta1)?,
         delta2: point("delta2", delta2)?,
         ic,
-    };
-    check_key(&key, test_keys)?;
-    Ok(key)
+    })
 }
 
 /// Refuses keys whose proofs would mean nothing.
