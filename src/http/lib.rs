@@ -24,6 +24,7 @@ mod public_metrics;
 mod rate_limit;
 mod request;
 mod sampled;
+mod sent_keys;
 mod server;
 mod state;
 

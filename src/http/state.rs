@@ -3,6 +3,7 @@
 
 use super::auth::clients::Access;
 use super::problem::Problem;
+use super::sent_keys::SentKeys;
 use metrics_exporter_prometheus::PrometheusHandle;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -203,6 +204,7 @@ pub struct Limits {
     /// Threads for what would delay the other clients of a serving thread, such as parsing a large
     /// body. Their number bounds the memory of parsed bodies.
     pub(super) threads: CpuPool,
+    pub(super) sent_keys: Arc<SentKeys>,
     pub precedence: Precedence,
 }
 
@@ -246,6 +248,7 @@ impl Limits {
             requests: slots(REQUESTS_MAX),
             changes: slots(CHANGES_MAX),
             threads: CpuPool::fair("requests", cores().min(THREADS_MAX), QUEUE),
+            sent_keys: Arc::default(),
             precedence: Precedence::default(),
         }
     }

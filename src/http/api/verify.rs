@@ -16,13 +16,14 @@ use crate::state::{AppState, Limits};
 use actix_web::HttpResponse;
 use actix_web::web::Payload;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 use utoipa::ToSchema;
 use zkpnet_actors::coordinator::raft_node::Consistency;
 use zkpnet_actors::coordinator::tasks::{GetTask, VerifyProof};
 use zkpnet_actors::runtime::Party;
 use zkpnet_circom::KeyPoints;
-use zkpnet_groth16::circom::{Proof, Verifier};
+use zkpnet_groth16::circom::Proof;
 use zkpnet_ledger::{Circuit, Digest, PUBLIC_SIGNALS_CEILING, Task, TaskId};
 use zkpnet_macros::{api_object, api_request};
 use zkpnet_proof::{Bytes32, ProofBytes};
@@ -224,8 +225,8 @@ async fn with_registered_key(
     Ok((named.find(|named| *named != key).map(other), (!holds).then(fails)))
 }
 
-/// Checks a proof with the request's key, which must equal the `expected` ones. The key is not
-/// kept, so it cannot displace the prepared keys that the workers' proofs need.
+/// Checks a proof with the request's key, which must equal the `expected` ones. The key is kept
+/// apart, so it cannot displace the prepared keys that the workers' proofs need.
 async fn with_own_key(
     limits: &Limits,
     caller: &Caller,
@@ -235,8 +236,11 @@ async fn with_own_key(
     signals: &[Bytes32],
 ) -> Result<Reasons, Problem> {
     let signals: Vec<_> = signals.iter().map(|signal| little_endian(signal.as_bytes())).collect();
+    let sent_keys = Arc::clone(&limits.sent_keys);
+    let tenant = caller.tenant;
     let check = move || {
-        let verifier = Verifier::from_points(&key)
+        let verifier = sent_keys
+            .verifier(tenant, &key)
             .map_err(|error| Problem::field("verifying_key", error.to_string()))?;
         let proof = Proof::from_bytes(key.curve, &proof).map_err(invalid_proof)?;
         let holds = verifier.verify(&proof, &signals).map_err(invalid_proof)?;
@@ -250,7 +254,7 @@ async fn with_own_key(
         let fails = || "the proof does not hold for these inputs and this key".to_owned();
         Ok((other, (!holds).then(fails)))
     };
-    offload_within(limits, Party::Tenant(caller.tenant), TURN_LIMIT, check).await?
+    offload_within(limits, Party::Tenant(tenant), TURN_LIMIT, check).await?
 }
 
 fn invalid_proof(error: impl std::error::Error) -> Problem {
