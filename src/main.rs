@@ -22,7 +22,7 @@ fn run() -> ExitCode {
     if let Some(code) = node::run_as_supervisor().or_else(zkpnet_offline::run_as_link) {
         return code;
     }
-    match cli::parse().command {
+    match cli::parse() {
         Command::Dev(args) => serve(|| args.load(), node::run_dev),
         Command::Demo(args) => demo(&args),
         Command::Coordinator(args) => serve(|| args.load(), node::run_coordinator),

@@ -2,21 +2,43 @@
 //! name the service may also come before the command, snarkjs' commands have its spellings and its
 //! exit code, and only similar names are suggested.
 
-use super::{Cli, offline};
+use super::{Cli, ClientCommand, Command, offline};
 use clap::error::{ContextKind, ContextValue};
 use clap::{CommandFactory as _, FromArgMatches as _};
 use std::ffi::OsString;
 use zkpnet_offline::completion::option_of;
 use zkpnet_offline::print::exit_with;
+use zkpnet_offline::program::read_alone;
 
 /// Reads the arguments. Prints help or an error and ends the process if there is nothing to run.
 #[must_use]
-pub fn parse() -> Cli {
-    let words: Vec<OsString> = std::env::args_os().collect();
-    let Some(words) = offline::canonical(&words) else {
-        return parse_from(words).unwrap_or_else(|error| exit_with(&error, error.exit_code()));
-    };
-    parse_from(words).unwrap_or_else(|error| exit_with(&error, offline::USAGE_EXIT_CODE))
+pub fn parse() -> Command {
+    let given: Vec<OsString> = std::env::args_os().collect();
+    let of_snarkjs = offline::canonical(&given);
+    let usage_code = of_snarkjs.is_some().then_some(offline::USAGE_EXIT_CODE);
+    let words = of_snarkjs.unwrap_or(given);
+    if let Some(command) = parse_short_command(&words) {
+        return Command::Client(command);
+    }
+    match parse_from(words) {
+        Ok(cli) => cli.command,
+        Err(error) => exit_with(&error, usage_code.unwrap_or(error.exit_code())),
+    }
+}
+
+/// Reads the commands that can take only milliseconds, without building all others.
+fn parse_short_command(words: &[OsString]) -> Option<ClientCommand> {
+    match words.get(1)?.to_str()? {
+        "groth16" => read_alone(words).map(ClientCommand::Groth16),
+        "wtns" => read_alone(words).map(ClientCommand::Wtns),
+        "zkey" => read_alone(words).map(ClientCommand::Zkey),
+        "powersoftau" => read_alone(words).map(ClientCommand::Powersoftau),
+        "r1cs" => read_alone(words).map(ClientCommand::R1cs),
+        "task" => read_alone(words).map(ClientCommand::Task),
+        "proof" => read_alone(words).map(ClientCommand::Proof),
+        "circuit" => read_alone(words).map(ClientCommand::Circuit),
+        _ => None,
+    }
 }
 
 pub(super) fn parse_from(words: Vec<OsString>) -> Result<Cli, clap::Error> {
@@ -106,6 +128,26 @@ mod tests {
         assert!(parse_from(words("zkpnet --server a:1 cluster status")).is_ok());
         assert!(parse_from(words("zkpnet --server a:1 dev")).is_err(), "it asks no service");
         assert!(parse_from(words("zkpnet --server a:1 task list --context c")).is_err());
+    }
+
+    #[test]
+    fn a_command_alone_is_read_as_within_the_whole_tree() {
+        for line in [
+            "zkpnet groth16 verify key.json -v --allow-test-key",
+            "zkpnet wtns check",
+            "zkpnet zkey export verificationkey -- a.zkey",
+            "zkpnet powersoftau verify a.ptau",
+            "zkpnet r1cs info",
+            "zkpnet task list --server a:1 -o json",
+            "zkpnet circuit list",
+        ] {
+            let alone = Command::Client(parse_short_command(&words(line)).unwrap());
+            let whole = parse_from(words(line)).unwrap().command;
+            assert_eq!(format!("{alone:?}"), format!("{whole:?}"));
+        }
+        for line in ["zkpnet", "zkpnet task", "zkpnet task list -h", "zkpnet proof --version"] {
+            assert!(parse_short_command(&words(line)).is_none(), "{line}");
+        }
     }
 
     #[test]

@@ -32,7 +32,13 @@ enum Command {
 
 impl Command {
     fn read_or_exit(words: Vec<OsString>) -> Self {
-        Self::try_parse_from(words).unwrap_or_else(|error| exit_with(&error, USAGE_EXIT_CODE))
+        let alone = match words.get(1).and_then(|word| word.to_str()) {
+            Some("groth16") => read_alone(&words).map(Self::Groth16),
+            Some("wtns") => read_alone(&words).map(Self::Wtns),
+            _ => None,
+        };
+        let read = alone.map_or_else(|| Self::try_parse_from(words), Ok);
+        read.unwrap_or_else(|error| exit_with(&error, USAGE_EXIT_CODE))
     }
 
     fn run(&self) -> anyhow::Result<Verdict> {
@@ -48,6 +54,13 @@ impl Command {
             }
         }
     }
+}
+
+/// Reads the arguments of the command that the second word names. Building all commands would take
+/// as long as a verification. `None` for help and for wrong usage, whose texts need all commands.
+pub fn read_alone<A: clap::Args>(words: &[OsString]) -> Option<A> {
+    let matches = A::augment_args(clap::Command::new("")).try_get_matches_from(words.get(1..)?);
+    A::from_arg_matches_mut(&mut matches.ok()?).ok()
 }
 
 /// The first word names the program. Ends the process after wrong usage or the help.
