@@ -3,12 +3,13 @@
 //! Elements are those of arkworks, which computes their products: Montgomery form with R = 2^256,
 //! reduced, in little-endian limbs of 64 bits. Sums and differences are computed here, because
 //! arkworks reduces them with a branch that processors cannot predict. In WebAssembly, [`narrow`]
-//! computes the products. Sums are long there, so they are not inlined.
+//! computes the products. Sums are long there, so they are not inlined. Elsewhere, [`wide`]
+//! computes those of the extension.
 
 use ark_bn254::{Fq, Fq2};
 use ark_ff::{AdditiveGroup, BigInt, Field, Fp, MontBackend, MontConfig};
 
-use super::{BaseField, Components, Prime254, difference, mask, narrow, select, sum};
+use super::{BaseField, Components, Prime254, difference, mask, narrow, select, sum, wide};
 
 /// A prime field whose elements have four words.
 type Prime<T> = Fp<MontBackend<T, 4>, 4>;
@@ -112,17 +113,17 @@ impl BaseField for Fq2 {
 
     #[inline]
     fn set_product(&mut self, a: &Self, b: &Self) {
-        *self = if narrow::IS_USED { narrow::fq2_product(a, b) } else { *a * b };
+        *self = if narrow::IS_USED { narrow::fq2_product(a, b) } else { wide::fq2_product(a, b) };
     }
 
     #[inline]
     fn set_square(&mut self, a: &Self) {
-        *self = if narrow::IS_USED { narrow::fq2_square(a) } else { Field::square(a) };
+        *self = if narrow::IS_USED { narrow::fq2_square(a) } else { wide::fq2_square(a) };
     }
 
     #[inline]
     fn mul_assign(&mut self, other: &Self) {
-        if narrow::IS_USED { *self = narrow::fq2_product(self, other) } else { *self *= other }
+        *self = BaseField::mul(self, other);
     }
 
     #[inline]

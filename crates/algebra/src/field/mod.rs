@@ -3,6 +3,7 @@
 pub mod bls12_381;
 mod bn254;
 pub(crate) mod narrow;
+mod wide;
 
 pub use zkpnet_inverse::negated_inverse;
 
