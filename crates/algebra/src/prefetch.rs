@@ -21,6 +21,12 @@ pub(crate) fn prefetch_at<T>(values: &[T], index: usize) {
     }
 }
 
+/// As [`prefetch_at`], for a value that lies within one cache line.
+#[inline(always)]
+pub(crate) fn prefetch_start<T>(values: &[T], index: usize) {
+    prefetch_line(values.as_ptr().wrapping_add(index).cast());
+}
+
 #[cfg(target_arch = "x86_64")]
 #[inline(always)]
 fn prefetch_line(address: *const i8) {

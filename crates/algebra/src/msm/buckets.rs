@@ -16,13 +16,19 @@ use super::endomorphism::Glv;
 use super::parts::Parts;
 use super::scalars::{ScalarView, Scalars};
 use crate::pool::{self, prelude::*};
-use crate::wiped::Wiped;
+use crate::prefetch::prefetch_start;
+use crate::wiped::{Wiped, wipe};
 use crate::{MemoryBound, parallel};
 
 /// Minimum number of scalars in the chunk of a task. Smaller chunks are not worth a task.
 const CHUNK_SCALARS_MIN: usize = 1024;
 /// Scalars whose digits are written together, window by window.
 const BLOCK: usize = 64;
+/// For so many buckets, the second-level cache holds the lines that take their next operands. In
+/// tests, small MSMs take both ways.
+const CACHED_BUCKETS_MAX: usize = if cfg!(test) { 1 << 6 } else { 1 << 13 };
+/// With more buckets, the places of so many operands are prefetched before any is written.
+const PREFETCHED: usize = 256;
 
 /// How digits are assigned to buckets and tables.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -84,13 +90,10 @@ impl Layout {
     }
 }
 
-impl Column {
-    /// The bucket and the operand of one digit, or `None` for zero.
-    #[inline]
-    fn place(self, base: u32, digit: i32) -> Option<(usize, Operand)> {
-        let bucket = (self.bucket + digit.unsigned_abs() as usize).checked_sub(1)?;
-        (digit != 0).then(|| (bucket, Operand::new(self.point + base, digit < 0)))
-    }
+/// The bucket of a digit within its set. That of zero is beyond all sets.
+#[inline(always)]
+fn bucket_of(digit: i32) -> usize {
+    digit.unsigned_abs().wrapping_sub(1) as usize
 }
 
 /// All operands in the order of their buckets, and the number of operands in each bucket.
@@ -113,8 +116,9 @@ struct Members {
     long: Wiped<u32>,
     /// The digits of their scalars, part by part and window by window.
     digits: Wiped<i32>,
-    /// Base and digit of each scalar that has only one digit.
-    short: Wiped<(u32, i32)>,
+    /// The bases whose scalars have only one digit.
+    short: Wiped<u32>,
+    short_digits: Wiped<i32>,
 }
 
 /// Upper bound of the memory for sorting `scalars` scalars, including the result. Each thread sorts
@@ -138,8 +142,9 @@ pub(super) fn sort<C: Glv>(layout: &Layout, lowest: u32, scalars: &Scalars<'_>) 
         .map(|(chunk, bits)| {
             let members = Members::cut::<C>(layout, lowest, (chunk * size) as u32, values, bits);
             let mut positions = Wiped::blanks(0, layout.buckets());
-            let counts = &mut *positions;
-            members.for_each(layout, |bucket, _| counts[bucket] += 1);
+            for list in members.lists(layout) {
+                list.count(&mut positions[list.column.bucket..][..layout.buckets_per_set()]);
+            }
             Chunk { members, positions }
         })
         .collect();
@@ -199,12 +204,63 @@ fn chosen(first: u32, bits: &[u8], is_chosen: impl Fn(&u8) -> bool) -> Wiped<u32
 
 impl Chunk {
     fn scatter(mut self, layout: &Layout, operands: &[AtomicU32]) {
-        let (members, positions) = (&self.members, &mut *self.positions);
-        members.for_each(layout, |bucket, operand| {
-            let position = positions[bucket];
-            positions[bucket] = position + 1;
-            operands[position as usize].store(operand.0, Ordering::Relaxed);
-        });
+        for list in self.members.lists(layout) {
+            let positions = &mut self.positions[list.column.bucket..][..layout.buckets_per_set()];
+            list.scatter(positions, operands);
+        }
+    }
+}
+
+/// Digits of one column, and their bases.
+struct List<'a> {
+    column: Column,
+    bases: &'a [u32],
+    digits: &'a [i32],
+}
+
+impl List<'_> {
+    /// `counts` are those of the column's set.
+    #[inline(never)]
+    fn count(&self, counts: &mut [u32]) {
+        for digit in self.digits {
+            if let Some(count) = counts.get_mut(bucket_of(*digit)) {
+                *count += 1;
+            }
+        }
+    }
+
+    /// `positions` are those of the column's set.
+    #[inline(never)]
+    fn scatter(&self, positions: &mut [u32], operands: &[AtomicU32]) {
+        let first = self.column.point;
+        let put = |place: u32, base: &u32, digit: &i32| {
+            let operand = Operand::new(first + base, *digit < 0);
+            operands[place as usize].store(operand.0, Ordering::Relaxed);
+        };
+        if positions.len() <= CACHED_BUCKETS_MAX {
+            for (base, digit) in self.bases.iter().zip(self.digits) {
+                if let Some(position) = positions.get_mut(bucket_of(*digit)) {
+                    put(std::mem::replace(position, *position + 1), base, digit);
+                }
+            }
+            return;
+        }
+        // Stores that miss the cache wait for each other. Prefetches do not.
+        let mut places = [0; PREFETCHED];
+        for (bases, digits) in self.bases.chunks(PREFETCHED).zip(self.digits.chunks(PREFETCHED)) {
+            for (place, digit) in places.iter_mut().zip(digits) {
+                if let Some(position) = positions.get_mut(bucket_of(*digit)) {
+                    *place = std::mem::replace(position, *position + 1);
+                    prefetch_start(operands, *place as usize);
+                }
+            }
+            for ((place, base), digit) in places.iter().zip(bases).zip(digits) {
+                if *digit != 0 {
+                    put(*place, base, digit);
+                }
+            }
+        }
+        wipe(&mut places, 0);
     }
 }
 
@@ -226,13 +282,12 @@ impl Members {
         let is_short = |bits: &u8| bits.wrapping_sub(1) < shorts;
         // All vectors have their final size from the start, because growing would leave copies
         // behind.
-        let (long, ones) = (chosen(first, bits, is_long), chosen(first, bits, is_short));
+        let (long, short) = (chosen(first, bits, is_long), chosen(first, bits, is_short));
         let digit = |base: &u32| {
             let scalar = scalars.signed::<C>(*base as usize);
-            (*base, scalar.magnitude[0] as i32 * if scalar.negative { -1 } else { 1 })
+            scalar.magnitude[0] as i32 * if scalar.negative { -1 } else { 1 }
         };
-        let short = Wiped::of(ones.iter().map(digit).collect(), (0, 0));
-        drop(ones);
+        let short_digits = Wiped::of(short.iter().map(digit).collect(), 0);
         let mut digits = Wiped::blanks(0, long.len() * layout.digits());
         let cutter = Cutter::new(layout.digit_bits, lowest + layout.windows);
         let mut block = Wiped::blanks([Biased::default(); BLOCK], layout.parts.count() as usize);
@@ -255,28 +310,15 @@ impl Members {
                 cutter.digits(&block[part as usize], window, &mut digits[done..]);
             }
         }
-        Members { long, digits, short }
+        Members { long, digits, short, short_digits }
     }
 
-    /// Calls `put` with the bucket and the operand of every digit that is not zero.
-    #[inline]
-    fn for_each(&self, layout: &Layout, mut put: impl FnMut(usize, Operand)) {
-        let lowest = layout.column(0, 0);
-        for (base, digit) in &*self.short {
-            lowest
-                .place(*base, *digit)
-                .into_iter()
-                .for_each(|(bucket, operand)| put(bucket, operand));
-        }
-        if self.long.is_empty() {
-            return;
-        }
-        for (column, digits) in layout.columns().zip(self.digits.chunks(self.long.len())) {
-            for (base, digit) in self.long.iter().zip(digits) {
-                if let Some((bucket, operand)) = column.place(*base, *digit) {
-                    put(bucket, operand);
-                }
-            }
-        }
+    /// All digits, column by column.
+    fn lists(&self, layout: &Layout) -> impl Iterator<Item = List<'_>> {
+        let short =
+            List { column: layout.column(0, 0), bases: &self.short, digits: &self.short_digits };
+        let long = layout.columns().zip(self.digits.chunks(self.long.len().max(1)));
+        let long = long.map(|(column, digits)| List { column, bases: &self.long, digits });
+        std::iter::once(short).chain(long)
     }
 }

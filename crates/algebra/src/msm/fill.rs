@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use super::adder::Adder;
 use super::buckets::Sorted;
-use super::sum::{Workspace, Workspaces};
+use super::sum::{GROUPS_MAX, Workspace, Workspaces};
 use crate::curve::{Curve, Xyzz};
 use crate::wiped::Wiped;
 use crate::{MemoryBound, parallel, pool};
@@ -12,16 +12,19 @@ use crate::{MemoryBound, parallel, pool};
 /// The most operands that one task sums. They fill the batches of every round. Runs need more of
 /// them than pairs do, but keep few sums in the cache.
 const fn task_operands_max<C: Curve, A: Adder<C>>() -> usize {
-    if A::SUMS_RUNS { 32 << 10 } else { 16 << 10 }
+    if A::SUMS_RUNS { 128 << 10 } else { 16 << 10 }
 }
 
 /// Smaller tasks would spend too much of their time on inversions.
 const TASK_OPERANDS_MIN: usize = 8 << 10;
 
-/// Tasks are as large as they can be if each thread is to have one.
+/// Tasks are as large as they can be if all threads are to have equally many.
 fn task_operands<C: Curve, A: Adder<C>>(operands: usize) -> usize {
-    let share = operands.div_ceil(pool::current_num_threads());
-    share.clamp(TASK_OPERANDS_MIN, task_operands_max::<C, A>())
+    let (share, max) =
+        (operands.div_ceil(pool::current_num_threads()), task_operands_max::<C, A>());
+    let even = share.div_ceil(share.div_ceil(max).max(1));
+    // Tasks end with whole buckets. Without some room, a few buckets would be left over.
+    (even + even / 64).clamp(TASK_OPERANDS_MIN, max)
 }
 
 /// Upper bound of the memory that [`sum_buckets`] takes, with its result.
@@ -91,25 +94,51 @@ struct Part {
     chunk: bool,
 }
 
-/// Divides the buckets into parts of at most `size` operands.
+/// Divides the buckets into parts of at most `size` operands, and with at most [`GROUPS_MAX`]
+/// buckets that need additions.
 fn parts(counts: &[u32], size: usize) -> Vec<Part> {
     let mut parts = Vec::new();
     let (mut operands, mut buckets) = (0..0, 0..0);
+    let mut groups = 0;
     for (bucket, count) in counts.iter().enumerate() {
         let (first, end) = (operands.end, operands.end + *count as usize);
-        if end - operands.start > size {
+        if end - operands.start > size || groups == GROUPS_MAX {
             parts.push(Part { operands, buckets, chunk: false });
+            groups = 0;
             (operands, buckets) = (first..first, bucket..bucket);
         }
         (operands.end, buckets.end) = (end, bucket + 1);
+        groups += usize::from(*count > 1);
         if operands.len() > size {
             for start in operands.step_by(size) {
                 let operands = start..end.min(start + size);
                 parts.push(Part { operands, buckets: buckets.clone(), chunk: true });
             }
             (operands, buckets) = (end..end, bucket + 1..bucket + 1);
+            groups = 0;
         }
     }
     parts.push(Part { operands, buckets, chunk: false });
     parts
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{GROUPS_MAX, parts};
+
+    #[test]
+    fn parts_cover_all_operands_within_both_limits() {
+        let (few, size) = (2 * GROUPS_MAX + 5, 10 * GROUPS_MAX);
+        let counts = [[2, 0, 1].repeat(few), vec![2 * size as u32 + 1], vec![50; few]].concat();
+        let (parts, mut done) = (parts(&counts, size), 0);
+        for part in &parts {
+            let counts = &counts[part.buckets.clone()];
+            assert!(part.operands.start == done && part.operands.len() <= size);
+            assert!(counts.iter().filter(|count| **count > 1).count() <= GROUPS_MAX);
+            assert!(part.chunk || counts.iter().sum::<u32>() as usize == part.operands.len());
+            done = part.operands.end;
+        }
+        assert_eq!(done, counts.iter().sum::<u32>() as usize);
+        assert_eq!(parts.iter().filter(|part| part.chunk).count(), 3);
+    }
 }

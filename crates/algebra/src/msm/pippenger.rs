@@ -226,7 +226,8 @@ impl<C: Glv, A: Adder<C>> Tables<C, A> {
             let groups = operands / layout.buckets_per_set() * groups(layout.buckets_per_set());
             let sums = fill::bound::<C, A>(operands, groups);
             let of_group = size_of::<u32>() + size_of::<Xyzz<C::Field>>();
-            let lists = (operands * size_of::<Operand>() + groups * of_group) as u64;
+            let of_buckets = buckets_per_task(&layout) * size_of::<bool>();
+            let lists = (operands * size_of::<Operand>() + of_buckets + groups * of_group) as u64;
             (sums.whole + lists, sums.each_thread)
         };
         // Shorter scalars may have wider digits and therefore larger sets of buckets. A task takes
@@ -340,8 +341,8 @@ fn table_layout(parts_max: Parts, bases: usize, points_max: u64) -> Option<Layou
     };
     let lengths = Lengths::full(bases);
     let cost = |layout: &Layout| lengths.cost(layout.parts, layout.digit_bits, layout.sets);
-    // The first of equally cheap layouts wins. Tables for more parts take fewer doublings to make.
-    let parts = Parts::ALL.into_iter().rev().filter(|parts| parts.count() <= parts_max.count());
+    // The first of equally cheap layouts wins. Fewer parts save each MSM the splitting of scalars.
+    let parts = Parts::ALL.into_iter().filter(|parts| parts.count() <= parts_max.count());
     let layouts = parts.flat_map(|parts| {
         (DIGIT_BITS_MIN..=DIGIT_BITS_MAX).filter_map(move |bits| layout(parts, bits))
     });

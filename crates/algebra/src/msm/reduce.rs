@@ -38,6 +38,8 @@ pub(super) fn weighted_sums<C: Curve, A: Adder<C>>(
     // Which buckets are empty, and the sums of the others, reveal information about the scalars.
     let mut operands = Wiped::with_capacity(Operand::default(), 2 * buckets.len());
     let mut counts = Wiped::with_capacity(0u32, sets * groups(buckets_per_set));
+    // Read column by column, the buckets would evict each other from the cache.
+    let is_filled = Wiped::of(buckets.iter().map(|sum| !A::is_infinity(sum)).collect(), false);
     for set in 0..sets {
         // Magnitudes run from 1 to the number of buckets. Row 0 and column 0 have weight 0.
         let mut group = |magnitudes: &mut dyn Iterator<Item = usize>| {
@@ -46,7 +48,7 @@ pub(super) fn weighted_sums<C: Curve, A: Adder<C>>(
                 magnitudes.filter(|magnitude| (1..=buckets_per_set).contains(magnitude))
             {
                 let bucket = set * buckets_per_set + magnitude - 1;
-                if !A::is_infinity(&buckets[bucket]) {
+                if is_filled[bucket] {
                     operands.push(Operand::new(bucket as u32, false));
                 }
             }

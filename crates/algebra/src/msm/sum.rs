@@ -26,6 +26,9 @@ pub(super) struct Workspace<C: Curve, A: Adder<C>> {
 /// Runs are shortened until there are about this many.
 const RUNS_MIN: usize = 640;
 
+/// The most groups of two operands or more for which [`Workspace::bytes_max`] holds.
+pub(super) const GROUPS_MAX: usize = 8 << 10;
+
 impl<C: Curve, A: Adder<C>> Drop for Workspace<C, A> {
     /// Partial sums and the order of additions reveal information about the scalars, so they are
     /// wiped. The scratch buffer wipes itself.
@@ -52,14 +55,15 @@ impl<C: Curve, A: Adder<C>> Workspace<C, A> {
 
     /// The most bytes of a workspace that sums so many operands.
     ///
-    /// For each operand, the first array needs at most 2/3 of a point (in groups of three). The
-    /// second one needs at most 3/4 (in groups of two: a quarter, and one place for each group).
-    /// The rounds swap the arrays, so both grow to the larger size. Each group and each run has two
-    /// operands or more.
-    pub(super) const fn bytes_max(operands: usize) -> u64 {
-        let points = (3 * operands).div_ceil(4) + 1;
+    /// No round has more results than the first. The rounds swap the arrays, so both grow to that
+    /// size.
+    pub(super) fn bytes_max(operands: usize) -> u64 {
+        let groups = (operands / 2).min(GROUPS_MAX);
+        // Each run has two operands or more. Of pairs, groups of three leave the most results.
+        let runs = (operands / 2).min(groups + (operands / RUN_MAX).max(2 * RUNS_MIN));
+        let points = if A::SUMS_RUNS { runs } else { (2 * operands).div_ceil(3) };
         let of_points = points * (2 * size_of::<A::Point>() + size_of::<Pair>());
-        (of_points + operands * size_of::<Run>() + A::SCRATCH_BYTES) as u64
+        (of_points + (groups + runs) * size_of::<Run>() + A::SCRATCH_BYTES) as u64
     }
 
     /// Sums groups of finite points. The first `counts[0]` of `operands` are summed into `sums[0]`,
@@ -110,7 +114,9 @@ impl<C: Curve, A: Adder<C>> Workspace<C, A> {
 
     /// Makes room for a first round with so many results, and for the later rounds.
     fn make_room_for(&mut self, results: usize) {
-        let later = results.div_ceil(2) + self.groups.len();
+        // A group with one result is done, and each other group loses one in the next round.
+        let groups = self.groups.len();
+        let later = (results.div_ceil(2) + groups).min(results - groups);
         for (points, len) in [(&mut self.current, results), (&mut self.next, later)] {
             make_room(points, len, A::INFINITY);
             points.resize(len.max(points.len()), A::INFINITY);

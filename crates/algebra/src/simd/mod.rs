@@ -9,6 +9,9 @@
 //! therefore need no reduction before they are multiplied. Only their carries must be propagated.
 //! Every function states the bounds that it needs and keeps, in multiples of p.
 //!
+//! A kernel may skip the carries of a result that is called *loose*. Only sums, differences and
+//! [`Simd::weakly_reduced`] take such a value.
+//!
 //! A value of a type that implements [`Simd`] proves that the processor has the instructions,
 //! because only a check of the processor can create one.
 
@@ -38,8 +41,7 @@ pub(crate) trait Work {
 pub(crate) trait Simd: Copy + Send + Sync {
     /// An element in memory.
     type Element: Packed;
-    /// Eight elements, limb by limb. Carries are propagated in every value that a function takes or
-    /// returns.
+    /// Eight elements, limb by limb. Carries are propagated in every value that is not loose.
     type Lanes: Copy + Send + Sync;
 
     /// Eight zeros.
@@ -68,7 +70,7 @@ pub(crate) trait Simd: Copy + Send + Sync {
     fn add(self, a: &Self::Lanes, b: &Self::Lanes) -> Self::Lanes;
     /// `a - b + K · p`, which must not be negative. `K` is at least the bound of `b`.
     fn sub<const K: u64>(self, a: &Self::Lanes, b: &Self::Lanes) -> Self::Lanes;
-    /// `a - 2 · b - c + K · p`, which must not be negative.
+    /// `a - 2 · b - c + K · p`, which must not be negative. The result is loose.
     fn sub_twice<const K: u64>(
         self,
         a: &Self::Lanes,
@@ -94,7 +96,25 @@ pub(crate) trait Simd: Copy + Send + Sync {
         *a = self.mul(a, b);
     }
 
-    /// The square of a product, or of an element from memory.
+    /// [`Self::set_product`] with a loose result.
+    #[inline(always)]
+    fn set_loose_product(self, out: &mut Self::Lanes, a: &Self::Lanes, b: &Self::Lanes) {
+        self.set_product(out, a, b);
+    }
+
+    /// [`Self::sub`] with a loose result.
+    #[inline(always)]
+    fn loose_sub<const K: u64>(self, a: &Self::Lanes, b: &Self::Lanes) -> Self::Lanes {
+        self.sub::<K>(a, b)
+    }
+
+    /// [`Self::negate_where`] with a loose result.
+    #[inline(always)]
+    fn loose_negate_where<const K: u64>(self, a: &Self::Lanes, mask: u8) -> Self::Lanes {
+        self.negate_where::<K>(a, mask)
+    }
+
+    /// The square of a product, or of an element from memory. The result is loose.
     #[inline(always)]
     fn set_square(self, out: &mut Self::Lanes, a: &Self::Lanes) {
         *out = self.mul(a, a);
@@ -157,13 +177,14 @@ macro_rules! integer_lanes {
 }
 use integer_lanes;
 
-/// Implements [`Simd`] with the functions of the modules `kernel` and `memory`.
+/// Implements [`Simd`] with the functions of the modules `kernel` and `memory`. A kernel that has
+/// its own function for squares names it last.
 ///
 /// The code that uses this macro must guarantee two things. A value of the type exists only where
 /// the processor was found to have the features. The functions are compiled for exactly these
 /// features.
 macro_rules! simd_by_kernel {
-    ($evidence:ty, $features:literal) => {
+    ($evidence:ty, $features:literal $(, $square:ident)?) => {
         impl Simd for $evidence {
             type Element = Packed;
             type Lanes = kernel::Lanes;
@@ -187,6 +208,12 @@ macro_rules! simd_by_kernel {
                 // SAFETY: as above.
                 unsafe { kernel::mul(a, b) }
             }
+
+            $(#[inline(always)]
+            fn set_square(self, out: &mut kernel::Lanes, a: &kernel::Lanes) {
+                // SAFETY: as above.
+                *out = unsafe { kernel::$square(a) };
+            })?
 
             #[inline(always)]
             fn mul_add(

@@ -70,10 +70,13 @@ fn assert_is_arkworks<F: Reference, S: Simd<Element: Packed<Field = F::Ours>>>(
         simd.mul_assign(&mut out, b);
         is(out, &|i| x[i] * y[i]);
         simd.set_square(&mut out, a);
-        is(out, &|i| x[i].square());
+        is(reduced(out), &|i| x[i].square());
+        simd.set_loose_product(&mut out, a, b);
+        is(reduced(simd.loose_sub::<2>(&out, b)), &|i| x[i] * y[i] - y[i]);
         for mask in [0, 0x0f, 0x33, 0x55, 0xff] {
             let expected = |i: usize| if mask >> i & 1 == 1 { -x[i] } else { x[i] };
             is(reduced(simd.negate_where::<2>(a, mask)), &expected);
+            is(reduced(simd.loose_negate_where::<2>(a, mask)), &expected);
         }
         is(simd.rotated::<1>(a), &|i| x[(i + 1) % 8]);
         is(simd.rotated::<2>(a), &|i| x[(i + 2) % 8]);

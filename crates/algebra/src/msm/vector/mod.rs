@@ -12,12 +12,14 @@
 mod collisions;
 mod images;
 mod runs;
+mod sweep;
 
 use zeroize::DefaultIsZeroes;
 
 use self::collisions::{Collided, inverse_of_norms};
 use self::images::Images;
 use self::runs::Runs;
+use self::sweep::Sweep;
 use super::adder::{Adder, Operand, Pair, RUN_MAX, Run, Sums, sum_one_by_one};
 use super::portable;
 use crate::curve::{Affine, Curve};
@@ -25,7 +27,7 @@ use crate::field::{BaseField, Components};
 use crate::prefetch::prefetch_at;
 use crate::simd::packed::Packed;
 use crate::simd::{Simd, Work};
-use crate::wiped::wipe_room;
+use crate::wiped::{make_room, wipe_room};
 
 /// Number of additions at a time.
 const LANES: usize = 8;
@@ -104,6 +106,14 @@ impl<S: Simd, const K: usize> Drop for Steps<S, K> {
     }
 }
 
+/// Makes sure that there are so many steps. A small MSM does not pay for those of a full batch.
+fn make_steps<S: Simd, const K: usize>(steps: &mut Vec<Step<S::Lanes, K>>, count: usize) {
+    if steps.len() < count {
+        make_room(steps, count.next_power_of_two(), Step::blank(S::ZERO));
+        steps.resize(count, Step::blank(S::ZERO));
+    }
+}
+
 /// The prime field of the instructions.
 type Prime<S> = <<S as Simd>::Element as Packed>::Field;
 
@@ -153,7 +163,7 @@ where
     }
 
     fn scratch() -> Self::Scratch {
-        Steps(Vec::with_capacity(<Self as Adder<C>>::BATCH / LANES), Vec::new())
+        Steps(Vec::new(), Vec::new())
     }
 
     fn add(
@@ -231,10 +241,8 @@ impl<S: Simd, const K: usize, const DOUBLES: bool> Work for Batch<'_, S, K, DOUB
         // not zero either.
         let (whole, rest) = pairs.as_chunks::<LANES>();
         let padded: [Pair; LANES] = std::array::from_fn(|i| *rest.get(i).unwrap_or(last));
-        let (groups, zero) = (pairs.len().div_ceil(LANES), [S::ZERO; K]);
-        if steps.len() < groups {
-            steps.resize(groups, Step::blank(S::ZERO));
-        }
+        let groups = pairs.len().div_ceil(LANES);
+        make_steps::<S, K>(steps, groups);
         for i in 0..groups {
             // A processor drops prefetches if many more come at once.
             for pair in whole.get(i + GROUPS_AHEAD).into_iter().flatten() {
@@ -246,19 +254,20 @@ impl<S: Simd, const K: usize, const DOUBLES: bool> Work for Batch<'_, S, K, DOUB
             begin::<S, K, DOUBLES>(simd, step, before.last(), sources, group);
         }
         let mut collided = Collided::NONE;
-        let mut inverse = inverse_of_norms(simd, &mut steps[..groups], false, &mut collided);
-        let (mut reciprocal, mut slope, mut room) = (S::ZERO, zero, [zero; 2]);
+        let steps = &mut steps[..groups];
+        let inverse = inverse_of_norms(simd, steps, false, &mut collided);
+        let mut sweep = Sweep::new(simd);
+        sweep.start(&inverse, steps, groups - 1, -1);
         for i in (0..groups).rev() {
-            let (group, step) = (whole.get(i).unwrap_or(&padded), &steps[i]);
-            if i == 0 {
-                reciprocal = inverse;
-            } else {
-                simd.set_product(&mut reciprocal, &inverse, &steps[i - 1].norms[0]);
-                simd.mul_assign(&mut inverse, step.norm());
+            sweep.add::<DOUBLES>(steps, i);
+            let group = whole.get(i).unwrap_or(&padded);
+            for k in 0..K {
+                let (x, y) = (simd.scattered(&sweep.x[k]), simd.scattered(&sweep.reduced_y(k)));
+                for (lane, pair) in group.iter().enumerate() {
+                    let sum = &mut sums[pair.out as usize];
+                    (sum.x[k], sum.y[k]) = (x[lane], y[lane]);
+                }
             }
-            set_div(simd, &mut slope, &step.rise, &step.difference, &reciprocal);
-            let line = [&step.x, &step.y, &slope, if DOUBLES { &zero } else { &step.difference }];
-            store_third_point(simd, line, &mut room, group, sums);
         }
         collided
     }
@@ -318,34 +327,6 @@ fn multiply_norms<S: Simd, const K: usize>(
     }
 }
 
-/// Stores the third point on the line through a point, mirrored. `difference` is how much larger
-/// the x of the second point is.
-#[inline(always)]
-fn store_third_point<S: Simd, const K: usize>(
-    simd: S,
-    [first_x, y, slope, difference]: [&Coordinate<S, K>; 4],
-    [product, run]: &mut [Coordinate<S, K>; 2],
-    group: &[Pair; LANES],
-    sums: &mut [PackedPoint<S::Element, K>],
-) {
-    set_square(simd, product, slope);
-    for k in 0..K {
-        // x1 + x2 = 2 x1 + (x2 - x1), and the difference is below 3.01 p.
-        let x = simd.weakly_reduced(&simd.sub_twice::<6>(&product[k], &first_x[k], &difference[k]));
-        run[k] = simd.sub::<2>(&first_x[k], &x);
-        for (pair, x) in group.iter().zip(&simd.scattered(&x)) {
-            sums[pair.out as usize].x[k] = *x;
-        }
-    }
-    set_product(simd, product, slope, run);
-    for k in 0..K {
-        let y = simd.weakly_reduced(&simd.sub::<2>(&product[k], &y[k]));
-        for (pair, y) in group.iter().zip(&simd.scattered(&y)) {
-            sums[pair.out as usize].y[k] = *y;
-        }
-    }
-}
-
 /// `a / b`. `reciprocal` is the inverse of the norm of `b`. `a` and `b` are below 4 p, and the
 /// result is below 1.001 p.
 #[inline(always)]
@@ -368,7 +349,7 @@ fn set_div<S: Simd, const K: usize>(
     }
 }
 
-/// `a · b`. The factors are below 4 p, and the result is below 1.001 p.
+/// `a · b`. The factors are below 4 p. The result is loose, and below 1.001 p.
 #[inline(always)]
 fn set_product<S: Simd, const K: usize>(
     simd: S,
@@ -377,7 +358,7 @@ fn set_product<S: Simd, const K: usize>(
     b: &Coordinate<S, K>,
 ) {
     if K == 1 {
-        return simd.set_product(&mut out[0], &a[0], &b[0]);
+        return simd.set_loose_product(&mut out[0], &a[0], &b[0]);
     }
     // (a0 + a1 u)(b0 + b1 u), u² = -1.
     let negated = simd.negate_where::<4>(&a[1], u8::MAX);
@@ -385,15 +366,15 @@ fn set_product<S: Simd, const K: usize>(
     simd.set_mul_add(&mut out[1], [&a[0], &b[1], &a[1], &b[0]]);
 }
 
-/// `a²`. `a` is below 2 p, and the result is below 1.001 p.
+/// `a²`. `a` is below 2 p. The result is loose, and below 1.001 p.
 #[inline(always)]
 fn set_square<S: Simd, const K: usize>(simd: S, out: &mut Coordinate<S, K>, a: &Coordinate<S, K>) {
     if K == 1 {
         return simd.set_square(&mut out[0], &a[0]);
     }
     // (a0 + a1)(a0 - a1) and 2 a0 a1.
-    simd.set_product(&mut out[0], &simd.add(&a[0], &a[1]), &simd.sub::<2>(&a[0], &a[1]));
-    simd.set_product(&mut out[1], &simd.add(&a[0], &a[0]), &a[1]);
+    simd.set_loose_product(&mut out[0], &simd.add(&a[0], &a[1]), &simd.sub::<2>(&a[0], &a[1]));
+    simd.set_loose_product(&mut out[1], &simd.add(&a[0], &a[0]), &a[1]);
 }
 
 #[inline(always)]
@@ -408,7 +389,7 @@ fn gathered<S: Simd, const K: usize>(
     lanes
 }
 
-/// The y coordinates of eight operands with their signs. They are at most 2 p.
+/// The y coordinates of eight operands with their signs. They are loose, and at most 2 p.
 #[inline(always)]
 fn signed<S: Simd, const K: usize>(
     simd: S,
@@ -420,7 +401,7 @@ fn signed<S: Simd, const K: usize>(
     let mut y = gathered(simd, operands.map(|operand| &sources[operand.index()].y));
     if mask != 0 {
         for component in &mut y {
-            *component = simd.negate_where::<2>(component, mask);
+            *component = simd.loose_negate_where::<2>(component, mask);
         }
     }
     y

@@ -6,13 +6,15 @@
 //! go back and forth.
 
 use super::collisions::{Collided, inverse_of_norms};
-use super::{
-    Coordinate, LANES, PackedPoint, Step, multiply_norms, set_div, set_product, set_square,
-};
+use super::sweep::Sweep;
+use super::{Coordinate, LANES, PackedPoint, Step, make_steps, multiply_norms};
 use crate::msm::adder::{Operand, Run};
 use crate::prefetch::prefetch_at;
 use crate::simd::{Simd, Work};
 use crate::wiped::make_room;
+
+/// How many groups of lanes ahead a sweep prefetches points.
+const GROUPS_AHEAD: isize = 2;
 
 /// See [`Adder::sum_runs`](super::Adder::sum_runs).
 pub(super) struct Runs<'a, S: Simd, const K: usize> {
@@ -40,54 +42,47 @@ impl<S: Simd, const K: usize> Work for Runs<'_, S, K> {
         let none = [Operand::default(); LANES];
         let members_of = |i: usize, place: u32| members.get(row(i, place)).unwrap_or(&none);
         let mut groups = runs.len().div_ceil(LANES);
-        steps.resize(groups.max(steps.len()), Step::blank(S::ZERO));
-        let (mut inverse, mut reciprocal) = (S::ZERO, S::ZERO);
-        let [mut x, mut y, mut slope, mut run] = [[S::ZERO; K]; 4];
+        make_steps::<S, K>(steps, groups);
+        let mut sweep = Sweep::new(simd);
         // After its additions, this sweep has the sums of `summed` points.
         for summed in 1.. {
             let (mut i, stride) = if summed % 2 == 1 { (0, 1) } else { (groups - 1, -1) };
             let (mut begun, mut latest) = (0, None);
             while i < groups {
                 let group = &runs[LANES * i..runs.len().min(LANES * (i + 1))];
-                let next = i.wrapping_add_signed(stride);
-                let ahead = members_of(next, summed);
-                prefetch_at(members, row(next.wrapping_add_signed(stride), summed));
+                let ahead = i.wrapping_add_signed(stride * GROUPS_AHEAD);
+                prefetch_at(members, row(ahead.wrapping_add_signed(2 * stride), summed));
+                // Prefetches may miss the TLB. Together, they wait only once.
+                prefetch(sources, members_of(ahead, summed));
                 if summed == 1 {
-                    prefetch(sources, members_of(i + 2, 0));
-                    load(simd, [&mut x, &mut y], sources, members_of(i, 0));
-                    prefetch(sources, members_of(i + 2, 1));
+                    prefetch(sources, members_of(ahead, 0));
+                    load(simd, [&mut sweep.x, &mut sweep.y], sources, members_of(i, 0));
                 } else {
-                    let step = &steps[i];
-                    match steps[..groups].get(next) {
-                        Some(next) => simd.set_product(&mut reciprocal, &inverse, &next.norms[0]),
-                        None => reciprocal = inverse,
-                    }
-                    set_div(simd, &mut slope, &step.rise, &step.difference, &reciprocal);
-                    // Prefetches may miss the TLB. Together, they wait only once.
-                    prefetch(sources, ahead);
-                    set_x(simd, [&mut x, &mut run], step, &slope);
-                    // This product does not wait for the carries of x.
-                    simd.mul_assign(&mut inverse, step.norm());
-                    set_y(simd, &mut y, step, [&slope, &run]);
+                    sweep.add::<false>(&steps[..groups], i);
                     if group[group.len() - 1].len <= summed {
-                        store(simd, [&x, &y], group, summed, sums);
+                        store(simd, &sweep, group, summed, sums);
                     }
                 }
                 if group[0].len > summed {
-                    begin(simd, &mut steps[i], [&x, &y], sources, members_of(i, summed));
+                    let sum = [&sweep.x, &sweep.y];
+                    begin(simd, &mut steps[i], sum, sources, members_of(i, summed));
                     match latest.and_then(|latest| steps.get_disjoint_mut([i, latest]).ok()) {
                         Some([step, before]) => multiply_norms(simd, step, Some(before)),
                         None => multiply_norms(simd, &mut steps[i], None),
                     }
                     (begun, latest) = (begun + 1, Some(i));
                 }
-                i = next;
+                i = i.wrapping_add_signed(stride);
             }
-            if begun == 0 {
-                break;
-            }
+            let Some(latest) = latest else { break };
             groups = begun;
-            inverse = inverse_of_norms(simd, &mut steps[..groups], stride < 0, &mut collided);
+            // The next sweep begins where this one ended.
+            for back in 0..GROUPS_AHEAD {
+                let early = latest.wrapping_add_signed(-stride * back);
+                prefetch(sources, members_of(early, summed + 1));
+            }
+            let inverse = inverse_of_norms(simd, &mut steps[..groups], stride < 0, &mut collided);
+            sweep.start(&inverse, &steps[..groups], latest, -stride);
         }
         collided
     }
@@ -127,7 +122,7 @@ fn prefetch<P>(sources: &[P], operands: &[Operand]) {
     }
 }
 
-/// Loads eight operands with their signs. `y` is at most 2 p.
+/// Loads eight operands with their signs. `y` is loose, and at most 2 p.
 #[inline(always)]
 fn load<S: Simd, const K: usize>(
     simd: S,
@@ -143,7 +138,7 @@ fn load<S: Simd, const K: usize>(
     for k in 0..K {
         x[k] = simd.gather(std::array::from_fn(|lane| &points[lane].x[k]));
         let unsigned = simd.gather(std::array::from_fn(|lane| &points[lane].y[k]));
-        y[k] = simd.negate_where::<2>(&unsigned, mask);
+        y[k] = simd.loose_negate_where::<2>(&unsigned, mask);
     }
 }
 
@@ -163,50 +158,17 @@ fn begin<S: Simd, const K: usize>(
     }
 }
 
-/// The x of the sum, and how much larger that of the step's point is.
-#[inline(always)]
-fn set_x<S: Simd, const K: usize>(
-    simd: S,
-    [x, run]: [&mut Coordinate<S, K>; 2],
-    step: &Step<S::Lanes, K>,
-    slope: &Coordinate<S, K>,
-) {
-    set_square(simd, x, slope);
-    for k in 0..K {
-        // x1 + x2 = 2 x1 + (x2 - x1), and the difference is below 3.01 p.
-        x[k] = simd.weakly_reduced(&simd.sub_twice::<6>(&x[k], &step.x[k], &step.difference[k]));
-        run[k] = simd.sub::<2>(&step.x[k], &x[k]);
-    }
-}
-
-/// The y of the sum. It does not grow along a run, because the step's point comes from memory. So
-/// in G1, whose formulas have more room, it is not reduced.
-#[inline(always)]
-fn set_y<S: Simd, const K: usize>(
-    simd: S,
-    y: &mut Coordinate<S, K>,
-    step: &Step<S::Lanes, K>,
-    [slope, run]: [&Coordinate<S, K>; 2],
-) {
-    set_product(simd, y, slope, run);
-    for (y, first) in y.iter_mut().zip(&step.y) {
-        let difference = simd.sub::<2>(y, first);
-        *y = if K == 1 { difference } else { simd.weakly_reduced(&difference) };
-    }
-}
-
 /// Stores the sums of the runs with this length.
 #[inline(always)]
 fn store<S: Simd, const K: usize>(
     simd: S,
-    [x, y]: [&Coordinate<S, K>; 2],
+    sweep: &Sweep<S, K>,
     group: &[Run],
     len: u32,
     sums: &mut [PackedPoint<S::Element, K>],
 ) {
     for k in 0..K {
-        let y = if K == 1 { simd.weakly_reduced(&y[k]) } else { y[k] };
-        let (x, y) = (simd.scattered(&x[k]), simd.scattered(&y));
+        let (x, y) = (simd.scattered(&sweep.x[k]), simd.scattered(&sweep.reduced_y(k)));
         for (lane, run) in group.iter().enumerate().filter(|(_, run)| run.len == len) {
             let sum = &mut sums[run.out as usize];
             (sum.x[k], sum.y[k]) = (x[lane], y[lane]);

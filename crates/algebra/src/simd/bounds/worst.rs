@@ -109,6 +109,24 @@ impl<S: Kernel> Simd for WorstCase<S> {
         *out = Self::product("square", &[a], |s, it| written::<S>(|out| s.set_square(out, &it[0])));
     }
 
+    fn set_loose_product(self, out: &mut Known, a: &Known, b: &Known) {
+        *out = Self::product("loose_product", &[a, b], |s, it| {
+            written::<S>(|out| s.set_loose_product(out, &it[0], &it[1]))
+        });
+    }
+
+    fn loose_sub<const K: u64>(self, a: &Known, b: &Known) -> Known {
+        Self::linear(("loose_sub", K), &[a, b], |s, it| s.loose_sub::<K>(&it[0], &it[1]))
+    }
+
+    #[inline(never)]
+    fn loose_negate_where<const K: u64>(self, a: &Known, _: u8) -> Known {
+        Known::result::<S>(("loose_negate_where", K), &[a], &|a| {
+            let kept = Bound::after::<S>(a, |s, it| s.loose_negate_where::<K>(&it[0], 0));
+            kept.or(Bound::after::<S>(a, |s, it| s.loose_negate_where::<K>(&it[0], u8::MAX)))
+        })
+    }
+
     fn add(self, a: &Known, b: &Known) -> Known {
         Self::linear(("add", 0), &[a, b], |s, it| s.add(&it[0], &it[1]))
     }

@@ -130,6 +130,36 @@ fn mul_apart(a: &Lanes, b: &Lanes) -> Lanes {
     carried(sum)
 }
 
+/// As [`mul`] with equal factors. Products of different limbs are computed once.
+#[inline]
+#[target_feature(enable = "avx512f,avx512ifma")]
+pub(super) fn square(a: &Lanes) -> Lanes {
+    square_apart(a)
+}
+
+#[inline(never)]
+#[target_feature(enable = "avx512f,avx512ifma")]
+fn square_apart(a: &Lanes) -> Lanes {
+    let zero = _mm512_setzero_si512();
+    let mut columns = [zero; 16];
+    for i in 0..8 {
+        for j in (0..8).filter(|j| *j > i) {
+            columns[i + j] = low(columns[i + j], a[i], a[j]);
+            columns[i + j + 1] = high(columns[i + j + 1], a[i], a[j]);
+        }
+    }
+    for (i, [even, odd]) in columns.as_chunks_mut().0.iter_mut().enumerate() {
+        *even = low(_mm512_slli_epi64::<1>(*even), a[i], a[i]);
+        *odd = high(_mm512_slli_epi64::<1>(*odd), a[i], a[i]);
+    }
+    let mut sum = [zero; 8];
+    sum.copy_from_slice(&columns[..8]);
+    for top in &columns[8..] {
+        sum = reduced_step(sum, [zero, zero, zero, zero, zero, zero, zero, *top]);
+    }
+    carried(sum)
+}
+
 /// `a · b + c · d` with one reduction. Each product of bounds must be below 2^24. The result is
 /// below 1.001 p, as in [`mul`].
 #[inline]

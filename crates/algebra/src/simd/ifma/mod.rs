@@ -41,4 +41,4 @@ impl Ifma {
     }
 }
 
-simd_by_kernel!(Ifma, "avx512f,avx512ifma");
+simd_by_kernel!(Ifma, "avx512f,avx512ifma", square);

@@ -21,6 +21,10 @@ const LIMB_MASK: u64 = (1 << LIMB_BITS) - 1;
 
 /// Eight elements, limb by limb.
 pub(crate) type Lanes = [__m512i; LIMBS];
+/// The sums of a product's parts that have the same weight.
+type Columns = [__m512i; 2 * LIMBS];
+/// A factor times each of the [`folding_factors`], and the factor itself.
+pub(crate) type Fixed = [Lanes; FOLDED + 1];
 
 /// 2^270 / p, rounded down. The top limb has the weight 2^208. The top limb times this factor,
 /// divided by 2^62, is the number's quotient by p or one less.
@@ -41,6 +45,34 @@ const fn multiple_of<F: Prime254>(factor: u64) -> [u64; LIMBS] {
     }
     words[4] = carry as u64;
     to_limbs(&words)
+}
+
+/// Number of the lowest columns of a product that are reduced with [`folding_factors`].
+const FOLDED: usize = 3;
+
+/// 2^-156, 2^-104 and 2^-52 modulo p. With these factors, each of the lowest columns moves to the
+/// weight of column [`FOLDED`].
+const fn folding_factors<F: Prime254>() -> [[u64; LIMBS]; FOLDED] {
+    let (p, inverse) = (multiple_of::<F>(1), negated_inverse(F::MODULUS[0]));
+    let mut factors = [[0; LIMBS]; FOLDED];
+    let mut power = [1u64, 0, 0, 0, 0];
+    let mut column = FOLDED;
+    while column > 0 {
+        // One step of Montgomery's reduction divides by 2^52.
+        let m = (power[0].wrapping_mul(inverse) & LIMB_MASK) as u128;
+        let mut sum = (power[0] as u128 + m * p[0] as u128) >> LIMB_BITS;
+        let mut i = 1;
+        while i < LIMBS {
+            sum += power[i] as u128 + m * p[i] as u128;
+            power[i - 1] = sum as u64 & LIMB_MASK;
+            sum >>= LIMB_BITS;
+            i += 1;
+        }
+        power[LIMBS - 1] = sum as u64;
+        column -= 1;
+        factors[column] = power;
+    }
+    factors
 }
 
 /// Splits a number of up to 260 bits into limbs of 52 bits.
@@ -90,37 +122,91 @@ pub(crate) fn carried(a: &Lanes) -> Lanes {
     limbs
 }
 
-/// Adds a·b to the column sums.
+/// Adds `limb · row` to the column sums, from column `first` on.
 #[inline]
 #[target_feature(enable = "avx512f,avx512ifma")]
-fn accumulate(columns: &mut [__m512i; 2 * LIMBS], a: &Lanes, b: &Lanes) {
-    for i in 0..LIMBS {
-        for j in 0..LIMBS {
-            columns[i + j] = _mm512_madd52lo_epu64(columns[i + j], a[i], b[j]);
-            columns[i + j + 1] = _mm512_madd52hi_epu64(columns[i + j + 1], a[i], b[j]);
-        }
+fn add_row(columns: &mut Columns, first: usize, limb: __m512i, row: &Lanes) {
+    for j in 0..LIMBS {
+        columns[first + j] = _mm512_madd52lo_epu64(columns[first + j], limb, row[j]);
+        columns[first + j + 1] = _mm512_madd52hi_epu64(columns[first + j + 1], limb, row[j]);
     }
 }
 
-/// Montgomery's reduction: divides the number in the columns by R.
+/// Adds a·b to the column sums.
 #[inline]
 #[target_feature(enable = "avx512f,avx512ifma")]
-fn divided<F: Prime254>(mut columns: [__m512i; 2 * LIMBS]) -> Lanes {
+fn accumulate(columns: &mut Columns, a: &Lanes, b: &Lanes) {
+    for (i, limb) in a.iter().enumerate() {
+        add_row(columns, i, *limb, b);
+    }
+}
+
+/// One step of Montgomery's reduction: adds the multiple of p that clears column `i`.
+#[inline]
+#[target_feature(enable = "avx512f,avx512ifma")]
+fn clear<F: Prime254>(columns: &mut Columns, i: usize) {
     let p = const { multiple_of::<F>(1) };
     let factor = const { negated_inverse(F::MODULUS[0]) & LIMB_MASK };
-    for i in 0..LIMBS {
-        // The multiplier reads only the lower 52 bits of its operands.
-        let m = _mm512_madd52lo_epu64(_mm512_setzero_si512(), columns[i], all(factor));
-        // Adding m·p makes the lower 52 bits zero. This carries 1 unless they were zero before.
-        let carry = _mm512_srli_epi64::<LIMB_BITS>(_mm512_add_epi64(columns[i], all(LIMB_MASK)));
-        columns[i + 1] =
-            _mm512_madd52hi_epu64(_mm512_add_epi64(columns[i + 1], carry), m, all(p[0]));
-        for j in 1..LIMBS {
-            columns[i + j] = _mm512_madd52lo_epu64(columns[i + j], m, all(p[j]));
-            columns[i + j + 1] = _mm512_madd52hi_epu64(columns[i + j + 1], m, all(p[j]));
-        }
+    // The multiplier reads only the lower 52 bits of its operands.
+    let m = _mm512_madd52lo_epu64(_mm512_setzero_si512(), columns[i], all(factor));
+    // Adding m·p makes the lower 52 bits zero. This carries 1 unless they were zero before.
+    let carry = _mm512_srli_epi64::<LIMB_BITS>(_mm512_add_epi64(columns[i], all(LIMB_MASK)));
+    columns[i + 1] = _mm512_madd52hi_epu64(_mm512_add_epi64(columns[i + 1], carry), m, all(p[0]));
+    for j in 1..LIMBS {
+        columns[i + j] = _mm512_madd52lo_epu64(columns[i + j], m, all(p[j]));
+        columns[i + j + 1] = _mm512_madd52hi_epu64(columns[i + j + 1], m, all(p[j]));
     }
+}
+
+/// Divides the number in the columns by R.
+///
+/// Each step of Montgomery's reduction waits for two multiplications of the step before. So the
+/// lowest columns are multiplied by constants instead, which takes as many instructions.
+#[inline]
+#[target_feature(enable = "avx512f,avx512ifma")]
+fn divided<F: Prime254>(mut columns: Columns) -> Lanes {
+    for (i, factor) in const { folding_factors::<F>() }.iter().enumerate() {
+        let low = _mm512_and_si512(columns[i], all(LIMB_MASK));
+        let carry = _mm512_srli_epi64::<LIMB_BITS>(columns[i]);
+        columns[i + 1] = _mm512_add_epi64(columns[i + 1], carry);
+        add_row(&mut columns, FOLDED, low, &splat(factor));
+    }
+    folded_divided::<F>(columns)
+}
+
+/// Divides the number in the columns from [`FOLDED`] on by R. That includes the multiples of p that
+/// folding has added, which leaves less than 2^-50 p of them.
+#[inline]
+#[target_feature(enable = "avx512f,avx512ifma")]
+fn folded_divided<F: Prime254>(mut columns: Columns) -> Lanes {
+    clear::<F>(&mut columns, FOLDED);
+    clear::<F>(&mut columns, FOLDED + 1);
     [columns[5], columns[6], columns[7], columns[8], columns[9]]
+}
+
+/// Prepares a factor with carried limbs for [`fixed_product`].
+#[inline]
+#[target_feature(enable = "avx512f,avx512ifma")]
+pub(crate) fn fixed<F: Prime254>(factor: &Lanes) -> Fixed {
+    let mut rows = [*factor; FOLDED + 1];
+    for row in (0..FOLDED).rev() {
+        let mut columns = [_mm512_setzero_si512(); 2 * LIMBS];
+        columns[..LIMBS].copy_from_slice(&rows[row + 1]);
+        clear::<F>(&mut columns, 0);
+        rows[row] = carried(&[columns[1], columns[2], columns[3], columns[4], columns[5]]);
+    }
+    rows
+}
+
+/// As [`mul`]. The lowest columns stay empty, so they need no folding.
+#[inline]
+#[target_feature(enable = "avx512f,avx512ifma")]
+pub(crate) fn fixed_product<F: Prime254>(a: &Lanes, factor: &Fixed) -> Lanes {
+    let mut columns = [_mm512_setzero_si512(); 2 * LIMBS];
+    for (i, limb) in a.iter().enumerate() {
+        add_row(&mut columns, i.max(FOLDED), *limb, &factor[i.min(FOLDED)]);
+    }
+    folded_divided::<F>(columns)
 }
 
 /// `a · b`, from carried limbs. For factors below `A p` and `B p`, the result is below
@@ -134,11 +220,32 @@ pub(crate) fn mul<F: Prime254>(a: &Lanes, b: &Lanes) -> Lanes {
     divided::<F>(columns)
 }
 
+/// As [`mul`] with equal factors. Products of different limbs are computed once.
+#[inline]
+#[target_feature(enable = "avx512f,avx512ifma")]
+fn square<F: Prime254>(a: &Lanes) -> Lanes {
+    let mut columns = [_mm512_setzero_si512(); 2 * LIMBS];
+    for i in 0..LIMBS {
+        for j in (0..LIMBS).filter(|j| *j > i) {
+            columns[i + j] = _mm512_madd52lo_epu64(columns[i + j], a[i], a[j]);
+            columns[i + j + 1] = _mm512_madd52hi_epu64(columns[i + j + 1], a[i], a[j]);
+        }
+    }
+    for column in &mut columns {
+        *column = _mm512_add_epi64(*column, *column);
+    }
+    for i in 0..LIMBS {
+        columns[2 * i] = _mm512_madd52lo_epu64(columns[2 * i], a[i], a[i]);
+        columns[2 * i + 1] = _mm512_madd52hi_epu64(columns[2 * i + 1], a[i], a[i]);
+    }
+    divided::<F>(columns)
+}
+
 /// `a · b + c · d`, from carried limbs, with one reduction. The result is below
 /// `p + ((A B + C D) / 35) p`.
 #[inline]
 #[target_feature(enable = "avx512f,avx512ifma")]
-pub(crate) fn mul_add<F: Prime254>(a: &Lanes, b: &Lanes, c: &Lanes, d: &Lanes) -> Lanes {
+fn mul_add<F: Prime254>(a: &Lanes, b: &Lanes, c: &Lanes, d: &Lanes) -> Lanes {
     let mut columns = [_mm512_setzero_si512(); 2 * LIMBS];
     accumulate(&mut columns, a, b);
     accumulate(&mut columns, c, d);
@@ -174,17 +281,21 @@ pub(crate) fn sub<F: Prime254, const K: u64>(a: &Lanes, b: &Lanes) -> Lanes {
 #[target_feature(enable = "avx512f,avx512ifma")]
 pub(crate) fn weakly_reduced<F: Prime254>(a: &Lanes) -> Lanes {
     let (p, factor) = const { (multiple_of::<F>(1), quotient_factor::<F>()) };
-    let limbs = carried(a);
     let zero = _mm512_setzero_si512();
-    let quotient = _mm512_srli_epi64::<10>(_mm512_madd52hi_epu64(zero, limbs[4], all(factor)));
-    let mut multiple = [zero; LIMBS];
-    for i in 0..LIMBS {
-        multiple[i] = _mm512_madd52lo_epu64(multiple[i], quotient, all(p[i]));
-        if i + 1 < LIMBS {
-            multiple[i + 1] = _mm512_madd52hi_epu64(multiple[i + 1], quotient, all(p[i]));
-        }
+    // Without the carries from below, the top limb may be negative. The factor was rounded down by
+    // far more than this margin adds.
+    let top = _mm512_add_epi64(a[4], all(1 << 11));
+    let quotient = _mm512_srli_epi64::<10>(_mm512_madd52hi_epu64(zero, top, all(factor)));
+    // The multiplier only adds. So this adds the complements of the lower limbs of p, and the top
+    // limb makes up for it. p is odd, so the lowest complement fits into a limb.
+    let mut limbs = *a;
+    limbs[4] = _mm512_sub_epi64(a[4], _mm512_madd52lo_epu64(zero, quotient, all(p[4] + 1)));
+    for i in 0..LIMBS - 1 {
+        let complement = all(LIMB_MASK - p[i] + u64::from(i == 0));
+        limbs[i] = _mm512_madd52lo_epu64(limbs[i], quotient, complement);
+        limbs[i + 1] = _mm512_madd52hi_epu64(limbs[i + 1], quotient, complement);
     }
-    carried(&sub::<F, 0>(&limbs, &multiple))
+    carried(&limbs)
 }
 
 /// Reduces an element below 2 p to one below p with carried limbs.
@@ -215,30 +326,47 @@ pub(crate) fn negate_where<F: Prime254, const K: u64>(a: &Lanes, mask: u8) -> La
     limbs
 }
 
-/// As [`mul`], with carried limbs. It is not inlined, because it is used in many places.
-#[inline]
-#[target_feature(enable = "avx512f,avx512ifma")]
-pub(crate) fn product<F: Prime254>(a: &Lanes, b: &Lanes) -> Lanes {
-    // The compiler ignores `inline(never)` if the caller is compiled for other instructions. This
-    // wrapper is compiled for the same ones.
-    product_apart::<F>(a, b)
+/// Defines functions that are not inlined, because they are used in many places. They write to the
+/// place of their result, which saves a copy.
+macro_rules! apart {
+    ($($(#[$doc:meta])* fn $name:ident<F>($($argument:ident: $kind:ty),*) $body:block)*) => {$(
+        $(#[$doc])*
+        #[inline]
+        #[target_feature(enable = "avx512f,avx512ifma")]
+        pub(crate) fn $name<F: Prime254>($($argument: $kind),*) {
+            // The compiler ignores `inline(never)` if the caller is compiled for other
+            // instructions. This wrapper is compiled for the same ones.
+            #[inline(never)]
+            #[target_feature(enable = "avx512f,avx512ifma")]
+            fn apart<F: Prime254>($($argument: $kind),*) $body
+            apart::<F>($($argument),*);
+        }
+    )*};
 }
 
-#[inline(never)]
-#[target_feature(enable = "avx512f,avx512ifma")]
-fn product_apart<F: Prime254>(a: &Lanes, b: &Lanes) -> Lanes {
-    carried(&mul::<F>(a, b))
-}
+apart! {
+    /// [`mul`] with carried limbs.
+    fn set_product<F>(out: &mut Lanes, a: &Lanes, b: &Lanes) {
+        *out = carried(&mul::<F>(a, b));
+    }
 
-/// As [`mul_add`], with carried limbs. It is not inlined either.
-#[inline]
-#[target_feature(enable = "avx512f,avx512ifma")]
-pub(crate) fn product_of_two<F: Prime254>(a: &Lanes, b: &Lanes, c: &Lanes, d: &Lanes) -> Lanes {
-    product_of_two_apart::<F>(a, b, c, d)
-}
+    /// As [`set_product`], in place.
+    fn mul_assign<F>(a: &mut Lanes, b: &Lanes) {
+        *a = carried(&mul::<F>(a, b));
+    }
 
-#[inline(never)]
-#[target_feature(enable = "avx512f,avx512ifma")]
-fn product_of_two_apart<F: Prime254>(a: &Lanes, b: &Lanes, c: &Lanes, d: &Lanes) -> Lanes {
-    carried(&mul_add::<F>(a, b, c, d))
+    /// [`mul`].
+    fn set_loose_product<F>(out: &mut Lanes, a: &Lanes, b: &Lanes) {
+        *out = mul::<F>(a, b);
+    }
+
+    /// [`square`].
+    fn set_square<F>(out: &mut Lanes, a: &Lanes) {
+        *out = square::<F>(a);
+    }
+
+    /// [`mul_add`] with carried limbs.
+    fn set_mul_add<F>(out: &mut Lanes, a: &Lanes, b: &Lanes, c: &Lanes, d: &Lanes) {
+        *out = carried(&mul_add::<F>(a, b, c, d));
+    }
 }

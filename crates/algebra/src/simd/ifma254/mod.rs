@@ -57,14 +57,57 @@ impl<F: Prime254> Simd for Ifma254<F> {
 
     #[inline(always)]
     fn mul(self, a: &Lanes, b: &Lanes) -> Lanes {
-        // SAFETY: as above.
-        unsafe { kernel::product::<F>(a, b) }
+        let mut out = Self::ZERO;
+        self.set_product(&mut out, a, b);
+        out
     }
 
     #[inline(always)]
     fn mul_add(self, a: &Lanes, b: &Lanes, c: &Lanes, d: &Lanes) -> Lanes {
+        let mut out = Self::ZERO;
+        self.set_mul_add(&mut out, [a, b, c, d]);
+        out
+    }
+
+    #[inline(always)]
+    fn set_product(self, out: &mut Lanes, a: &Lanes, b: &Lanes) {
         // SAFETY: as above.
-        unsafe { kernel::product_of_two::<F>(a, b, c, d) }
+        unsafe { kernel::set_product::<F>(out, a, b) }
+    }
+
+    #[inline(always)]
+    fn mul_assign(self, a: &mut Lanes, b: &Lanes) {
+        // SAFETY: as above.
+        unsafe { kernel::mul_assign::<F>(a, b) }
+    }
+
+    #[inline(always)]
+    fn set_mul_add(self, out: &mut Lanes, [a, b, c, d]: [&Lanes; 4]) {
+        // SAFETY: as above.
+        unsafe { kernel::set_mul_add::<F>(out, a, b, c, d) }
+    }
+
+    #[inline(always)]
+    fn set_loose_product(self, out: &mut Lanes, a: &Lanes, b: &Lanes) {
+        // SAFETY: as above.
+        unsafe { kernel::set_loose_product::<F>(out, a, b) }
+    }
+
+    #[inline(always)]
+    fn set_square(self, out: &mut Lanes, a: &Lanes) {
+        // SAFETY: as above.
+        unsafe { kernel::set_square::<F>(out, a) }
+    }
+
+    #[inline(always)]
+    fn loose_sub<const K: u64>(self, a: &Lanes, b: &Lanes) -> Lanes {
+        self.lazy_sub::<K>(a, b)
+    }
+
+    #[inline(always)]
+    fn loose_negate_where<const K: u64>(self, a: &Lanes, mask: u8) -> Lanes {
+        // SAFETY: as above.
+        unsafe { kernel::negate_where::<F, K>(a, mask) }
     }
 
     #[inline(always)]
@@ -82,7 +125,7 @@ impl<F: Prime254> Simd for Ifma254<F> {
     #[inline(always)]
     fn sub_twice<const K: u64>(self, a: &Lanes, b: &Lanes, c: &Lanes) -> Lanes {
         // SAFETY: as above.
-        unsafe { carried(&kernel::sub::<F, K>(a, &kernel::add(&kernel::add(b, b), c))) }
+        unsafe { kernel::sub::<F, K>(a, &kernel::add(&kernel::add(b, b), c)) }
     }
 
     #[inline(always)]
@@ -107,16 +150,18 @@ impl<F: Prime254> Simd for Ifma254<F> {
 impl<F: Prime254> Lazy for Ifma254<F> {
     const RADIX_BITS: i32 = 260;
     const IS_TIGHT: bool = false;
-    type Fixed = Lanes;
+    type Fixed = kernel::Fixed;
 
     #[inline(always)]
-    fn fixed(self, factor: &Element<F>) -> Lanes {
-        self.splat(factor)
+    fn fixed(self, factor: &Element<F>) -> Self::Fixed {
+        // SAFETY: as above.
+        unsafe { kernel::fixed::<F>(&self.splat(factor)) }
     }
 
     #[inline(always)]
-    fn set_fixed_product(self, out: &mut Lanes, a: &Lanes, factor: &Lanes) {
-        self.set_lazy_product(out, a, factor);
+    fn set_fixed_product(self, out: &mut Lanes, a: &Lanes, factor: &Self::Fixed) {
+        // SAFETY: as above.
+        *out = unsafe { kernel::fixed_product::<F>(&carried(a), factor) };
     }
 
     #[inline(always)]
