@@ -240,22 +240,24 @@ fn no_memory_that_is_given_back_holds_the_leaf_or_its_path() {
     look_for(Vec::new());
 }
 
-/// The lowest eight digits of a scalar in windows of `window_bits` bits. They are digits of its
-/// negative if that is smaller.
+/// The lowest eight digits of a scalar in windows of `window_bits` bits, as the adder's operands.
+/// They are digits of its negative if that is smaller.
 fn lowest_digits(scalar: &Scalar, window_bits: u32) -> Vec<u8> {
     let negative = -*scalar;
     let is_negated = negative.to_bytes_be() < scalar.to_bytes_be();
     let smaller = if is_negated { negative } else { *scalar };
     let low = u128::from_le_bytes(smaller.to_bytes_le()[..16].try_into().unwrap());
     let mut carry = 0i32;
-    (0..8)
-        .flat_map(|window| {
+    (0..8u32)
+        .filter_map(|window| {
             let digit = (low >> (window * window_bits)) as i32 & ((1 << window_bits) - 1);
             let mut digit = digit + carry;
             carry = i32::from(digit > 1 << (window_bits - 1));
             digit -= carry << window_bits;
-            (if is_negated { -digit } else { digit } as i16).to_le_bytes()
+            let index = (window << (window_bits - 1)) + digit.unsigned_abs().checked_sub(1)?;
+            Some(index << 1 | u32::from(is_negated != (digit < 0)))
         })
+        .flat_map(u32::to_le_bytes)
         .collect()
 }
 

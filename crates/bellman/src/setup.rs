@@ -13,15 +13,16 @@ use std::sync::Arc;
 
 use bellman::groth16::{Parameters, VerifyingKey};
 use bellman::{Circuit, SynthesisError};
-use blstrs::{Bls12, G1Affine, G1Projective, G2Projective, Scalar};
+use blstrs::{Bls12, G1Projective, G2Projective, Scalar};
 use ff::{Field, PrimeField};
 use group::prime::PrimeCurveAffine;
 use group::{Curve as _, Group};
 use rand_core::{CryptoRng, RngCore};
 use zkpnet_algebra::curve::bls12_381::{BlstCurve, G1, G2};
+use zkpnet_algebra::msm::MsmCurve;
 use zkpnet_algebra::msm::fixed_base::{BATCH, FixedBase};
-use zkpnet_algebra::parallel;
 use zkpnet_algebra::wiped::{Wiped, wipe};
+use zkpnet_algebra::{Instructions, ntt, parallel};
 use zkpnet_groth16_core::progress::{KeygenPhase, KeygenProgress};
 
 use crate::lagrange::{lagrange, powers};
@@ -94,8 +95,8 @@ fn generate_for(
     let (in_g1, in_g2) = scalars.counts();
     progress.expect(in_g1 + in_g2);
     let (g1, g2) = rayon::join(
-        || FixedBase::<G1>::new(&generators.0, in_g1),
-        || FixedBase::<G2>::new(&generators.1, in_g2),
+        || FixedBase::<G1>::new(&generators.0.to_affine(), in_g1, Instructions::Best),
+        || FixedBase::<G2>::new(&generators.1.to_affine(), in_g2, Instructions::Best),
     );
 
     progress.enter(KeygenPhase::Points);
@@ -173,8 +174,7 @@ impl KeyScalars {
         g2: &FixedBase<G2>,
     ) -> VerifyingKey<Bls12> {
         let [alpha, beta, gamma, delta, _] = &toxic.scalars;
-        let mut ic = vec![G1Affine::identity(); self.ic.len()];
-        g1.multiply(&self.ic, &mut ic);
+        let ic = g1.multiply(self.ic.iter().map(ntt::Scalar::integer));
         VerifyingKey {
             alpha_g1: g1.multiply_one(alpha).to_affine(),
             beta_g1: g1.multiply_one(beta).to_affine(),
@@ -188,14 +188,14 @@ impl KeyScalars {
 }
 
 /// The multiples by all scalars. Each task computes one batch.
-fn multiples<C: BlstCurve>(
+fn multiples<C: BlstCurve + MsmCurve>(
     base: &FixedBase<C>,
     scalars: &[Scalar],
     progress: &KeygenProgress,
 ) -> Vec<C::Affine> {
     let mut points = vec![C::Affine::identity(); scalars.len()];
     parallel::each(points.chunks_mut(BATCH).zip(scalars.chunks(BATCH)), |(points, scalars)| {
-        base.multiply(scalars, points);
+        points.copy_from_slice(&base.multiply(scalars.iter().map(ntt::Scalar::integer)));
         progress.advance(points.len());
     });
     points

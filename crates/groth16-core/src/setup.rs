@@ -7,17 +7,18 @@ use std::io::{self, Seek, Write};
 
 use ark_bls12_381::Bls12_381;
 use ark_bn254::Bn254;
+use ark_ec::AffineRepr;
 use ark_ff::{FftField, PrimeField};
 use rand_core::{CryptoRng, CryptoRngCore, RngCore};
 use thiserror::Error;
-use zkpnet_algebra::msm::fixed_base::BATCH;
-use zkpnet_algebra::parallel;
+use zkpnet_algebra::msm::fixed_base::{BATCH, FixedBase};
 use zkpnet_algebra::wiped::Wiped;
+use zkpnet_algebra::{Instructions, parallel};
 use zkpnet_circom::{Curve, Part, R1cs, ZkeyHeader, ZkeyWriter};
 
-use crate::curves::{Engine, Multiples};
+use crate::curves::{ArkBridge, Engine, integer};
 use crate::domain::psi;
-use crate::points::{Element, Point, write_zkey};
+use crate::points::{Element, to_zkey};
 use crate::progress::{KeygenPhase, KeygenProgress, Stop};
 use crate::r1cs::Constraints;
 use crate::r1cs::terms::Entry;
@@ -99,7 +100,7 @@ fn generate_on<E: Engine>(
     let in_g1 = lists.iter().map(|list| list.len()).sum();
     let in_g2 = scalars.b.len();
     progress.expect(in_g1 + in_g2);
-    let (g1, g2) = rayon::join(|| E::Multiples1::prepare(in_g1), || E::Multiples2::prepare(in_g2));
+    let (g1, g2) = rayon::join(|| tables::<E::Group1>(in_g1), || tables::<E::Group2>(in_g2));
     progress.enter(KeygenPhase::Points);
     let keygen = Points { progress, stop };
     let one = |value| std::slice::from_ref(value);
@@ -111,17 +112,17 @@ fn generate_on<E: Engine>(
         wires: r1cs.wires,
         public_signals: r1cs.public_signals(),
         domain: constraints.domain() as u32,
-        alpha1: bytes(&g1.multiply(one(alpha))),
-        beta1: bytes(&g1.multiply(one(beta))),
-        beta2: bytes(&g2.multiply(one(beta))),
-        gamma2: bytes(&g2.multiply(one(gamma))),
-        delta1: bytes(&g1.multiply(one(delta))),
-        delta2: bytes(&g2.multiply(one(delta))),
+        alpha1: multiples(&g1, one(alpha)),
+        beta1: multiples(&g1, one(beta)),
+        beta2: multiples(&g2, one(beta)),
+        gamma2: multiples(&g2, one(gamma)),
+        delta1: multiples(&g1, one(delta)),
+        delta2: multiples(&g2, one(delta)),
     };
     let mut writer = ZkeyWriter::new(file, &header)?;
     let written = (|| {
         writer.part(Part::Ic, |file| keygen.write(file, &g1, &scalars.ic))?;
-        writer.part(Part::Coefficients, |file| write_coefficients(file, &constraints))?;
+        writer.part(Part::Coefficients, |file| write_coefficients::<E::ScalarField>(file, r1cs))?;
         writer.part(Part::A, |file| keygen.write(file, &g1, &scalars.a))?;
         writer.part(Part::B1, |file| keygen.write(file, &g1, &scalars.b))?;
         writer.part(Part::B2, |file| keygen.write(file, &g2, &scalars.b))?;
@@ -173,7 +174,8 @@ impl<F: Element + PrimeField> Scalars<F> {
         let of_len = inverse(F::from(len as u64));
         // L_j(τ) = (τ^n − 1) / n · ω^j / (τ − ω^j) for the n-th roots. For the odd ones among the
         // 2n-th roots, it is (τ^2n − 1) / 2n · ψ^(2i + 1) / (τ − ψ^(2i + 1)).
-        let rows = lagrange(tau, F::ONE, psi.square(), (power - F::ONE) * of_len, len);
+        let used = constraints.rows_len();
+        let rows = lagrange(tau, F::ONE, psi.square(), (power - F::ONE) * of_len, used);
         let scale = (power.square() - F::ONE) * of_len * inverse(F::from(2u64)) * from_delta;
         let h = lagrange(tau, psi, psi.square(), scale, len);
         let [a, b, c] = constraints.columns(&rows);
@@ -203,31 +205,38 @@ const TASK_LEN: usize = 4096;
 
 /// `scale · p_i / (tau − p_i)` for `p_i = first · ratio^i`. `tau` is none of them.
 fn lagrange<F: Element>(tau: F, first: F, ratio: F, scale: F, len: usize) -> Wiped<F> {
+    // That is `scale / (tau / p_i − 1)`, which takes fewer products.
+    let [start, ratio] = [first, ratio].map(|value| value.inverse().unwrap_or(F::ZERO));
     let mut values = Wiped::blanks(F::ZERO, len);
     parallel::each(values.chunks_mut(TASK_LEN).enumerate(), |(chunk, values)| {
-        let mut power = first * ratio.pow([(chunk * TASK_LEN) as u64]);
+        let mut quotient = tau * start * ratio.pow([(chunk * TASK_LEN) as u64]);
         let mut prefixes = Wiped::with_capacity(F::ZERO, values.len());
         let mut product = F::ONE;
         for value in values.iter_mut() {
-            *value = power;
+            *value = quotient - F::ONE;
             prefixes.push(product);
-            product *= tau - power;
-            power *= ratio;
+            product *= *value;
+            quotient *= ratio;
         }
-        let mut inverse = product.inverse().unwrap_or(F::ZERO);
+        let mut inverse = scale * product.inverse().unwrap_or(F::ZERO);
         for (value, prefix) in values.iter_mut().zip(&*prefixes).rev() {
-            let difference = tau - *value;
-            *value *= inverse * prefix * scale;
-            inverse *= difference;
+            (*value, inverse) = (inverse * prefix, inverse * *value);
         }
     });
     values
 }
 
-fn bytes<A: Point>(points: &[A]) -> Vec<u8> {
-    let mut bytes = Vec::new();
-    points.iter().for_each(|point| write_zkey(point, &mut bytes));
-    bytes
+type ScalarOf<C> = <<C as ArkBridge>::Point as AffineRepr>::ScalarField;
+
+/// Tables for about `count` multiples of the generator.
+fn tables<C: ArkBridge>(count: usize) -> FixedBase<C> {
+    FixedBase::new(&C::from_ark(&C::Point::generator()), count, Instructions::Best)
+}
+
+/// The multiples as a `.zkey` has them.
+fn multiples<C: ArkBridge>(base: &FixedBase<C>, scalars: &[ScalarOf<C>]) -> Vec<u8> {
+    let points = base.multiply(scalars.iter().map(|scalar| integer(*scalar)));
+    to_zkey(&Vec::from_iter(points.iter().map(C::to_ark)))
 }
 
 /// Writes points, and can be watched and stopped.
@@ -238,20 +247,20 @@ struct Points<'a> {
 
 impl Points<'_> {
     /// Writes the multiples by all scalars, in chunks.
-    fn write<A: Point>(
+    fn write<C: ArkBridge>(
         &self,
         file: &mut impl Write,
-        multiples: &impl Multiples<A>,
-        scalars: &[A::ScalarField],
+        base: &FixedBase<C>,
+        scalars: &[ScalarOf<C>],
     ) -> io::Result<()> {
         for chunk in scalars.chunks(BATCH * rayon::current_num_threads().max(8)) {
             if self.stop.is_stopped() {
                 return Err(io::Error::other("stopped"));
             }
-            let of_task = |scalars| {
-                let points = multiples.multiply(scalars);
-                self.progress.advance(points.len());
-                bytes(&points)
+            let of_task = |scalars: &[_]| {
+                let bytes = multiples(base, scalars);
+                self.progress.advance(scalars.len());
+                bytes
             };
             parallel::map(chunk.chunks(BATCH), of_task)
                 .try_for_each(|bytes| file.write_all(&bytes))?;
@@ -260,25 +269,33 @@ impl Points<'_> {
     }
 }
 
+/// Bytes of entries that are written at once.
+const WRITE_BYTES: usize = 64 << 10;
+
 /// Writes the entries of A and B. snarkjs stores values times R², where R = 2^256.
-fn write_coefficients<F: Element>(
-    file: &mut impl Write,
-    constraints: &Constraints<F>,
-) -> io::Result<()> {
-    let rows = constraints.constraints() + constraints.public_signals() + 1;
-    let count: usize = (0..rows).map(|row| constraints.entries(0, row).len()).sum();
-    let count = count + (0..rows).map(|row| constraints.entries(1, row).len()).sum::<usize>();
-    let count = u32::try_from(count).map_err(|_| io::Error::other("too many coefficients"))?;
-    file.write_all(&count.to_le_bytes())?;
-    let (encoder, mut bytes) = (Encoder::new(), Vec::new());
-    for row in 0..rows {
-        bytes.clear();
-        for matrix in [0, 1] {
-            for (wire, value) in constraints.entries(matrix, row) {
-                encoder.push(Entry { matrix, row, wire: wire as usize, value }, &mut bytes);
+fn write_coefficients<F: Element>(file: &mut impl Write, r1cs: &R1cs) -> io::Result<()> {
+    let [a, b, _] = &r1cs.matrices;
+    let appended = r1cs.public_signals() as usize + 1;
+    let count = u32::try_from(a.terms() + b.terms() + appended)
+        .map_err(|_| io::Error::other("too many coefficients"))?;
+    let (encoder, mut bytes) = (Encoder::<F>::new(), count.to_le_bytes().to_vec());
+    let scaled = |value: &[u8; 32]| Some(encoder.scaled(F::from_le(value)?));
+    let values: Option<Vec<F>> = r1cs.coefficients.iter().map(scaled).collect();
+    let values = values.ok_or_else(|| io::Error::other(GenerateError::Coefficient))?;
+    for row in 0..r1cs.constraints() {
+        for (matrix, terms) in [a.row(row), b.row(row)].into_iter().enumerate() {
+            for term in terms {
+                let (wire, value) = (term.wire as usize, values[term.coefficient as usize]);
+                Encoder::push_scaled(Entry { matrix, row, wire, value }, &mut bytes);
             }
         }
-        file.write_all(&bytes)?;
+        if bytes.len() >= WRITE_BYTES {
+            file.write_all(&bytes)?;
+            bytes.clear();
+        }
     }
-    Ok(())
+    for (wire, row) in (r1cs.constraints()..).take(appended).enumerate() {
+        encoder.push(Entry { matrix: 0, row, wire, value: F::ONE }, &mut bytes);
+    }
+    file.write_all(&bytes)
 }

@@ -10,7 +10,7 @@ use rayon::prelude::*;
 use super::adder::{Adder, Operand, Pair};
 use super::digits::Signed;
 use super::parts::Parts;
-use super::scale::scale;
+use super::scale::{Multiplier, scale};
 use super::sum::Workspaces;
 use super::{At, MsmCurve};
 use crate::curve::Affine;
@@ -31,7 +31,7 @@ pub struct Term {
     pub scalar: Integer,
 }
 
-pub(super) fn accumulate<C: MsmCurve, A: Adder<C>>(
+pub(super) fn accumulate<C: MsmCurve, A: Multiplier<C>>(
     adder: A,
     sums: &mut [Affine<C::Field>],
     point: At<'_, C>,
@@ -108,7 +108,7 @@ fn for_digits(scalar: &Signed, mut put: impl FnMut(usize, bool)) {
 type Member = (u32, Operand);
 
 impl<C: MsmCurve> Accumulate<'_, C> {
-    fn add<A: Adder<C>>(
+    fn add<A: Multiplier<C>>(
         &mut self,
         adder: A,
         workspaces: &Workspaces<C, A>,

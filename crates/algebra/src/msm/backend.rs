@@ -8,10 +8,10 @@ use std::sync::Arc;
 use ark_bn254::Fq;
 
 use super::accumulate::{Term, accumulate};
-use super::adder::Adder;
-use super::endomorphism::Glv;
+use super::fixed_base::{self, FixedBase};
 use super::pippenger::Tables;
 use super::portable::Portable;
+use super::scale::{Multiplier, Split};
 use super::vector::Vectorised;
 use super::windows::{ChunkedMsm, chunked_msm};
 use super::{At, PackedBases, builder, butterflies, scale, subgroup};
@@ -21,7 +21,7 @@ use crate::kernels::with_kernel;
 use crate::{Instructions, MemoryBound};
 
 /// A group in which MSMs can be computed.
-pub trait MsmCurve: Glv + Sized {
+pub trait MsmCurve: Split {
     /// The fastest backend that `instructions` allows and this processor supports.
     fn backend(instructions: Instructions) -> Box<dyn Backend<Self>>;
 
@@ -74,6 +74,8 @@ pub trait Backend<C: MsmCurve> {
         bytes_max: u64,
         pause: &dyn Fn(),
     ) -> Option<Arc<dyn PackedBases<C>>>;
+    /// Tables of the multiples of one point, with windows of so many bits.
+    fn fixed_base(&self, base: &Affine<C::Field>, window_bits: usize) -> FixedBase<C>;
     /// Replaces each point by its product with its scalar.
     fn scale(&self, points: &mut [Affine<C::Field>], scalars: &[Integer]);
     /// Replaces each pair (x, y) by (x + y, x − y).
@@ -86,7 +88,7 @@ pub trait Backend<C: MsmCurve> {
     fn chunked_msm(&self, len: usize) -> Box<dyn ChunkedMsm<C>>;
 }
 
-impl<C: MsmCurve, A: Adder<C> + 'static> Backend<C> for A {
+impl<C: MsmCurve, A: Multiplier<C> + 'static> Backend<C> for A {
     fn sizes(&self, len: usize) -> (u64, MemoryBound) {
         Tables::<C, A>::sizes(*self, len)
     }
@@ -99,6 +101,10 @@ impl<C: MsmCurve, A: Adder<C> + 'static> Backend<C> for A {
         pause: &dyn Fn(),
     ) -> Option<Arc<dyn PackedBases<C>>> {
         Some(Arc::new(Tables::with_tables(*self, len, base, bytes_max, pause)?))
+    }
+
+    fn fixed_base(&self, base: &Affine<C::Field>, window_bits: usize) -> FixedBase<C> {
+        fixed_base::tables(*self, base, window_bits)
     }
 
     fn scale(&self, points: &mut [Affine<C::Field>], scalars: &[Integer]) {

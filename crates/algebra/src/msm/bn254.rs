@@ -30,14 +30,14 @@ const SECOND_PER_ORDER: [u64; 3] =
     [0x4527_5503_f579_2573, 0x94e6_3f40_c03f_d959, 0x9333_bc05_29dc_f4b4];
 
 /// β in G1, in Montgomery form.
-const BETA: Fq = Fq::new_unchecked(BigInt([
+pub(super) const BETA: Fq = Fq::new_unchecked(BigInt([
     0x3350_c88e_13e8_0b9c,
     0x7dce_557c_db5e_56b9,
     0x6001_b4b8_b615_564a,
     0x2682_e617_0202_17e0,
 ]));
 /// β in G2, the other cube root.
-const OTHER_BETA: Fq = Fq::new_unchecked(BigInt([
+pub(super) const OTHER_BETA: Fq = Fq::new_unchecked(BigInt([
     0x7193_0c11_d782_e155,
     0xa6bb_947c_ffbe_3323,
     0xaa30_3344_d474_1444,

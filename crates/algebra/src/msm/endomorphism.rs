@@ -37,7 +37,7 @@ const PER_BASE: [u64; 3] = [0x4903_c52f_42b9_d94e, 0x99e7_e606_9f3b_7614, 0x9c09
 const PER_SQUARE: [u64; 3] = [0x01a7_5a5c_93d6_e013, 0xb1fb_7291_7b67_f717, 0xbe35_f678_f00f_d56e];
 
 /// β, in `blst`'s form.
-const BETA: blst_fp = blst_fp {
+pub(super) const BETA: blst_fp = blst_fp {
     l: [
         0x30f1_361b_798a_64e8,
         0xf3b8_ddab_7ece_5a2a,
@@ -50,7 +50,7 @@ const BETA: blst_fp = blst_fp {
 
 /// The factors of -ψ, which maps (x, y) to (a x̄, b ȳ): `a = (1 + u)^-((p-1)/3)`,
 /// `b = -(1 + u)^-((p-1)/2)`.
-const OF_X: blst_fp2 = blst_fp2 {
+pub(super) const OF_X: blst_fp2 = blst_fp2 {
     fp: [
         blst_fp { l: [0; 6] },
         blst_fp {

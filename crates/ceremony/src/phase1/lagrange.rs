@@ -1,9 +1,9 @@
 //! Prepares powers of tau for the second phase. The Lagrange polynomials on a domain of n elements
 //! are the inverse NTT of the first n powers.
 //!
-//! The NTT works in place in the new file, so its memory does not depend on n. A butterfly turns
-//! (x, y) into (x + y, t (x − y)), where t is a power of 1/ω. The factor 1/n costs next to nothing:
-//! every value but the first leaves the first node of some layer, whose t include that factor.
+//! The NTT works in place in the new file, so its memory does not depend on n. It has split radix,
+//! so a third of its factors are a square root of −1. These cost next to nothing in G2, and half as
+//! much as others in G1 of BLS12-381. The factor 1/n is part of a few others.
 
 use std::io::{self, SeekFrom};
 use std::marker::PhantomData;
@@ -117,7 +117,7 @@ struct PointIntt<'a, C: ArkBridge> {
 impl<'a, C: ArkBridge> PointIntt<'a, C> {
     fn new(log: u32, watch: Watch<'a>) -> Option<Self> {
         let n = 1 << log;
-        let twiddles = Weights::new(root_of_unity::<ScalarOf<C>>(log).inverse()?, n / 2);
+        let twiddles = Weights::new(root_of_unity::<ScalarOf<C>>(log).inverse()?, n);
         let factor = ScalarOf::<C>::from(n as u64).inverse()?;
         Some(Self { n, twiddles, factor, batched: Batched::new(Instructions::Best, watch), watch })
     }
@@ -143,9 +143,6 @@ impl<'a, C: ArkBridge> PointIntt<'a, C> {
                     |pair, xs: &mut _, ys: &mut _| self.butterflies(half, first / 2 + pair, xs, ys);
                 self.batched.layer(&mut points, half, work)?;
             }
-            if first == 0 {
-                self.batched.scale(&mut points[..1], &|_| integer(self.factor))?;
-            }
             stored.write(first, &points)?;
         }
         Ok(())
@@ -160,12 +157,44 @@ impl<'a, C: ArkBridge> PointIntt<'a, C> {
         ys: &mut [C::Point],
     ) -> Result<(), LoadError> {
         self.batched.butterflies(xs, ys);
-        let (twiddles, factor, step) = (&self.twiddles, self.factor, self.n / 2 / half);
-        self.batched.scale(ys, &|i| {
-            let t = twiddles.get((first + i) % half * step);
-            integer(if first + i < half { t * factor } else { t })
-        })
+        let factors = (first..).flat_map(|pair| self.factors(half, pair));
+        let both = xs.iter_mut().zip(ys).flat_map(|(x, y)| [x, y]);
+        let (places, factors): (Vec<_>, Vec<_>) =
+            both.zip(factors).filter(|(_, factor)| *factor != Factor::default()).unzip();
+        let mut points: Vec<_> = places.iter().map(|place| **place).collect();
+        let (twiddles, of_n) = (&self.twiddles, self.factor);
+        self.batched.scale(&mut points, &|i| {
+            let twiddle = twiddles.get(factors[i].exponent);
+            integer(if factors[i].divides { twiddle * of_n } else { twiddle })
+        })?;
+        places.into_iter().zip(points).for_each(|(place, point)| *place = point);
+        Ok(())
     }
+
+    /// What the sum and the difference of a pair are multiplied by.
+    ///
+    /// A node whose number ends with an even count of ones is a plain NTT. Its differences would
+    /// get the powers of a root t. It applies only the fourth root of unity among them. The child
+    /// that takes these differences applies the rest: t^j to its sums, and t^3j to its differences.
+    ///
+    /// Every value passes node 1 of one layer, except for the two of the last layer's node 0.
+    fn factors(&self, half: usize, pair: usize) -> [Factor; 2] {
+        let (node, j) = (pair / half, pair % half);
+        let exponents = match node.trailing_ones() % 2 {
+            0 => [0, if 2 * j < half { 0 } else { self.n / 4 }],
+            _ => [j, 3 * j].map(|power| power * (self.n / 4 / half)),
+        };
+        let divides = node == 1 || node == 0 && half == 1;
+        exponents.map(|exponent| Factor { exponent, divides })
+    }
+}
+
+/// A power of 1/ω. The default is 1.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+struct Factor {
+    exponent: usize,
+    /// Whether it is divided by n.
+    divides: bool,
 }
 
 /// Points in the new file.

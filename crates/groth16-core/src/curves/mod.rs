@@ -29,8 +29,6 @@ pub trait Engine:
     >
 {
     const CURVE: Curve;
-    type Multiples1: Multiples<Self::G1Affine>;
-    type Multiples2: Multiples<Self::G2Affine>;
     type PreparedVerifyingKey: PreparedVerifyingKey<Self>;
 
     /// The product of the pairings. It is not generic, so that only this crate compiles it.
@@ -110,14 +108,6 @@ pub trait ArkBridge: MsmCurve {
     fn coordinates_to_ark(point: &Affine<Self::Field>) -> Self::Point {
         Self::to_ark(&Self::point(point))
     }
-}
-
-/// Tables of multiples of a group's generator.
-pub trait Multiples<A: AffineRepr>: Send + Sync {
-    /// Makes tables for about `count` multiples.
-    fn prepare(count: usize) -> Self;
-    /// The generator times each scalar, computed on the calling thread.
-    fn multiply(&self, scalars: &[A::ScalarField]) -> Vec<A>;
 }
 
 /// Checks proofs for one key.

@@ -79,8 +79,18 @@ impl<F: Element> Encoder<F> {
     }
 
     pub fn push(&self, Entry { matrix, row, wire, value }: Entry<F>, out: &mut Vec<u8>) {
+        Self::push_scaled(Entry { matrix, row, wire, value: self.scaled(value) }, out);
+    }
+
+    /// A value times R. Many entries can share it.
+    pub(crate) fn scaled(&self, value: F) -> F {
+        value * self.radix
+    }
+
+    /// As [`Self::push`], for a value that is [`Self::scaled`].
+    pub(crate) fn push_scaled(Entry { matrix, row, wire, value }: Entry<F>, out: &mut Vec<u8>) {
         out.extend([matrix, row, wire].map(|number| (number as u32).to_le_bytes()).as_flattened());
-        (value * self.radix).write_montgomery(out);
+        value.write_montgomery(out);
     }
 }
 

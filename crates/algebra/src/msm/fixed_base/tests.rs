@@ -1,94 +1,74 @@
-//! Compares fixed-base multiples with the curve library's, for every window width and for extreme
-//! scalars.
+//! Compares fixed-base multiples with those of doubling and adding, for many window widths and for
+//! extreme scalars.
 
-use blstrs::G1Affine;
-use ff::Field;
-use group::Group;
-use group::prime::PrimeCurveAffine;
-use rand_chacha::ChaCha20Rng;
-use rand_core::SeedableRng;
+use std::iter::successors;
+
+use ark_bls12_381::Bls12_381;
+use ark_bn254::Bn254;
 
 use super::*;
-use crate::curve::Curve as _;
-use crate::curve::bls12_381::{G1, G2};
+use crate::curve::bls12_381::G1;
+use crate::groups::{self, Groups};
+use crate::ntt;
+use crate::tests::cases;
 
-/// 0, 1, the powers of two and their neighbours, the same subtracted from the order, both sides of
-/// half the order, and random scalars.
-fn scalars() -> Vec<Scalar> {
-    let mut positive = vec![Scalar::ZERO, Scalar::ONE, Scalar::from(2).invert().unwrap()];
-    for bit in 0..255 {
-        let power = Scalar::from(2).pow_vartime([bit]);
-        positive.extend([power - Scalar::ONE, power, power + Scalar::ONE]);
+const ALL: [Instructions; 3] = [Instructions::Best, Instructions::Avx2, Instructions::Portable];
+
+/// 0, both sides of half the order, scalars that look random, every `step`-th power of two with its
+/// neighbours, and the negatives of all.
+fn scalars<F: ntt::Scalar>(step: usize) -> Vec<F> {
+    let mut scalars = vec![F::ZERO];
+    scalars.extend(successors(Some(F::half()), |last| Some(last.times(*last) + *last)).take(8));
+    for power in successors(Some(F::ONE), |power| Some(*power + *power)).take(255).step_by(step) {
+        scalars.extend([power - F::ONE, power, power + F::ONE]);
     }
-    let mut rng = ChaCha20Rng::seed_from_u64(1);
-    positive.extend((0..64).map(|_| Scalar::random(&mut rng)));
-    let negative: Vec<Scalar> = positive.iter().map(|scalar| -scalar).collect();
-    [positive, negative].concat()
+    scalars.iter().flat_map(|scalar| [*scalar, F::ZERO - *scalar]).collect()
 }
 
-fn check<C: BlstCurve>(base: &C::Projective, window_bits: usize, scalars: &[Scalar])
-where
-    C::Projective: for<'a> std::ops::AddAssign<&'a C::Affine>,
-{
-    let table = FixedBase::<C>::with_window(base, window_bits);
-    let mut multiples = vec![C::Affine::generator(); scalars.len()];
-    table.multiply(scalars, &mut multiples);
-    for (place, (scalar, multiple)) in scalars.iter().zip(&multiples).enumerate() {
-        let expected = (*base * scalar).to_affine();
-        assert_eq!(*multiple, expected, "scalar {place} with windows of {window_bits} bits");
-        assert_eq!(table.multiply_one(scalar).to_affine(), expected, "scalar {place}, alone");
+fn check<F: ntt::Scalar, C: groups::Group<F>>(
+    base: C::Projective,
+    widths: &[usize],
+    scalars: &[F],
+) {
+    let base = C::coordinates(&base.into());
+    let expected =
+        Vec::from_iter(scalars.iter().map(|scalar| cases::multiple(&base, &scalar.integer())));
+    for (bits, instructions) in widths.iter().flat_map(|bits| ALL.map(|each| (*bits, each))) {
+        let tables = C::backend(instructions).fixed_base(&base, bits);
+        let multiples = tables.multiply(scalars.iter().map(F::integer));
+        let is_right = multiples.iter().map(C::coordinates).eq(expected.iter().copied());
+        assert!(is_right, "windows of {bits} bits, {instructions:?}");
     }
+}
+
+fn check_both_groups<G: Groups>() {
+    use groups::Group;
+    let scalars = scalars::<G::Fr>(23);
+    check::<_, G::Group1>(G::Group1::generator(), &[2, 3, 4, 5, 8], &scalars);
+    check::<_, G::Group2>(G::Group2::generator(), &[2, 7], &scalars);
+    check::<_, G::Group1>(G::Group1::identity(), &[4], &scalars);
 }
 
 #[test]
-fn multiples_are_those_of_the_curve_library_at_every_width() {
-    let mut rng = ChaCha20Rng::seed_from_u64(2);
-    let (g1, g2) = (blstrs::G1Projective::random(&mut rng), blstrs::G2Projective::random(&mut rng));
-    let scalars = scalars();
-    let few: Vec<Scalar> = scalars.iter().step_by(17).copied().collect();
-    for window_bits in 2..=10 {
-        check::<G1>(&g1, window_bits, &few);
-        check::<G2>(&g2, window_bits, &few);
-    }
-    check::<G1>(&g1, 5, &scalars);
-    check::<G1>(&g1, WINDOW_BITS_MAX, &few);
+fn multiples_are_right_in_all_groups_with_every_adder() {
+    check_both_groups::<Bn254>();
+    check_both_groups::<Bls12_381>();
 }
 
 #[test]
-fn multiples_of_the_identity_are_the_identity() {
-    check::<G1>(&blstrs::G1Projective::identity(), 4, &scalars());
-    check::<G2>(&blstrs::G2Projective::identity(), 3, &scalars()[..100]);
+fn the_widest_windows_take_more_scalars_than_a_batch() {
+    let scalars = scalars::<Scalar>(1);
+    assert!(scalars.len() > BATCH);
+    check::<_, G1>(blstrs::G1Projective::generator(), &[WINDOW_BITS_MAX], &scalars);
 }
 
 #[test]
-fn any_number_of_multiples_is_right_to_the_last() {
-    let base = blstrs::G1Projective::generator();
-    let table = FixedBase::<G1>::new(&base, 100);
-    for len in [0, 1, 2, BATCH - 1, BATCH, BATCH + 1, 2 * BATCH + 1] {
-        let scalars: Vec<Scalar> =
-            (0..len as u64).map(|place| Scalar::from(place * place)).collect();
-        let mut multiples = vec![G1Affine::generator(); len];
-        table.multiply(&scalars, &mut multiples);
-        for place in [0, 1, len / 2, len.saturating_sub(2), len.saturating_sub(1)] {
-            if let (Some(scalar), Some(multiple)) = (scalars.get(place), multiples.get(place)) {
-                assert_eq!(*multiple, (base * scalar).to_affine(), "multiple {place} of {len}");
-            }
+fn a_single_multiple_is_that_of_the_curve_library() {
+    for base in [blstrs::G1Projective::generator(), blstrs::G1Projective::identity()] {
+        let tables = FixedBase::<G1>::with_window(&base, 4);
+        for scalar in scalars::<Scalar>(11) {
+            assert_eq!(tables.multiply_one(&scalar), base * scalar);
         }
-    }
-}
-
-#[test]
-fn additions_side_by_side_handle_equal_opposite_and_missing_points() {
-    let mut rng = ChaCha20Rng::seed_from_u64(3);
-    let [p, q]: [G1Affine; 2] =
-        std::array::from_fn(|_| blstrs::G1Projective::random(&mut rng).to_affine());
-    let none = G1Affine::identity();
-    let pairs = [(p, q), (p, p), (p, -p), (none, q), (p, none), (none, none), (q, p), (-q, -q)];
-    let mut sums: Vec<_> = pairs.iter().map(|(left, _)| G1::coordinates(left)).collect();
-    let addends: Vec<_> = pairs.iter().map(|(_, right)| G1::coordinates(right)).collect();
-    Additions::with_capacity(pairs.len()).add_all(&mut sums, &addends);
-    for ((left, right), sum) in pairs.iter().zip(sums) {
-        assert_eq!(G1::point(&sum), (left.to_curve() + right).to_affine());
     }
 }
 

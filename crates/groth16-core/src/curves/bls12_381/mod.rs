@@ -13,23 +13,17 @@ use ark_ec::pairing::{Pairing, PairingOutput};
 use ark_ff::BigInt;
 use blst::{blst_fp, blst_fp2, blst_fr};
 use blstrs::Scalar;
-use ff::Field;
-use group::Group;
 use group::prime::PrimeCurveAffine;
 use rand_core::{CryptoRng, RngCore};
-use zkpnet_algebra::curve::bls12_381::{BlstCurve, G1, G2};
+use zkpnet_algebra::curve::bls12_381::{G1, G2};
 use zkpnet_algebra::curve::{Affine, Curve as _};
-use zkpnet_algebra::msm::fixed_base::{BATCH, FixedBase};
-use zkpnet_algebra::wiped::Wiped;
 use zkpnet_circom::Curve;
 
-use super::{ArkBridge, Engine, Multiples, Points, PreparedVerifyingKey, Proof, VerifyingKey};
+use super::{ArkBridge, Engine, Points, PreparedVerifyingKey, Proof, VerifyingKey};
 use crate::points::Point;
 
 impl Engine for Bls12_381 {
     const CURVE: Curve = Curve::Bls12_381;
-    type Multiples1 = FixedBase<G1>;
-    type Multiples2 = FixedBase<G2>;
     type PreparedVerifyingKey = PreparedKey;
 
     #[inline(never)]
@@ -113,23 +107,6 @@ impl ArkBridge for G2 {
 
     fn is_in_subgroup(point: &blstrs::G2Affine) -> bool {
         point.is_torsion_free().into()
-    }
-}
-
-impl<C: ArkBridge<Point: Point<ScalarField = Fr>> + BlstCurve> Multiples<C::Point>
-    for FixedBase<C>
-{
-    fn prepare(count: usize) -> Self {
-        Self::new(&C::Projective::generator(), count)
-    }
-
-    fn multiply(&self, scalars: &[Fr]) -> Vec<C::Point> {
-        let mut own = Wiped::with_capacity(Scalar::ZERO, scalars.len());
-        scalars.iter().for_each(|number| own.push(scalar(*number)));
-        let mut points = vec![C::point(&Affine::INFINITY); scalars.len()];
-        assert!(scalars.len() <= BATCH);
-        FixedBase::multiply(self, &own, &mut points);
-        points.iter().map(C::to_ark).collect()
     }
 }
 

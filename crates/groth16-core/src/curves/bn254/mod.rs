@@ -5,10 +5,9 @@ mod factor;
 mod miller;
 mod twist;
 
-use ark_bn254::{Bn254, Fq, Fq2, Fr, G1Affine, G1Projective, G2Affine, G2Projective};
+use ark_bn254::{Bn254, Fq, Fq2, Fr, G1Affine, G1Projective, G2Affine};
 use ark_ec::pairing::{MillerLoopOutput, Pairing, PairingOutput};
-use ark_ec::scalar_mul::BatchMulPreprocessing;
-use ark_ec::{CurveGroup, PrimeGroup, VariableBaseMSM};
+use ark_ec::{CurveGroup, VariableBaseMSM};
 use ark_ff::{AdditiveGroup, Field, Zero};
 use rand_core::{CryptoRng, RngCore};
 use zkpnet_algebra::curve::bn254::{G1, G2};
@@ -17,13 +16,11 @@ use zkpnet_circom::Curve;
 
 use self::factor::{Factor, sum_of_multiples};
 use self::miller::miller_loop;
-use super::{ArkBridge, Engine, Multiples, PreparedVerifyingKey, Proof, VerifyingKey};
+use super::{ArkBridge, Engine, PreparedVerifyingKey, Proof, VerifyingKey};
 use crate::points::{Point, Subgroup, read_uncompressed, write_uncompressed};
 
 impl Engine for Bn254 {
     const CURVE: Curve = Curve::Bn254;
-    type Multiples1 = BatchMulPreprocessing<G1Projective>;
-    type Multiples2 = BatchMulPreprocessing<G2Projective>;
     type PreparedVerifyingKey = PreparedKey;
 
     #[inline(never)]
@@ -98,16 +95,6 @@ impl ArkBridge for G2 {
 
     fn is_in_subgroup(point: &G2Affine) -> bool {
         Point::is_in_subgroup(point)
-    }
-}
-
-impl<G: CurveGroup + PrimeGroup> Multiples<G::Affine> for BatchMulPreprocessing<G> {
-    fn prepare(count: usize) -> Self {
-        Self::new(G::generator(), count)
-    }
-
-    fn multiply(&self, scalars: &[G::ScalarField]) -> Vec<G::Affine> {
-        self.batch_mul(scalars)
     }
 }
 
