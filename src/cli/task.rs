@@ -289,7 +289,7 @@ fn prove_json(args: &ProveArgs, inputs: Option<RawJson>) -> Result<Verdict, Fail
         args.options.options();
     let priority = args.options.priority.clone();
     let keep_inputs = args.keep_inputs;
-    let body = ProveRequest {
+    let mut body = ProveRequest {
         keep_inputs,
         priority,
         deadline_seconds,
@@ -302,6 +302,10 @@ fn prove_json(args: &ProveArgs, inputs: Option<RawJson>) -> Result<Verdict, Fail
     };
     let path = format!("{}/prove", circuit_path(&args.circuit));
     let response = submit_json(&args.service, args.idempotency_key.as_deref(), &path, &body)?;
+    if let Some(RawJson(inputs)) = &mut body.inputs {
+        // `zeroize` wipes spare capacity at once, but elements one by one.
+        inputs.clear();
+    }
     show_new(&response, args.wait, &args.service)
 }
 

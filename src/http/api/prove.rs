@@ -14,6 +14,7 @@ use actix_web::HttpRequest;
 use actix_web::web::{Path, Payload};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use std::sync::Arc;
 use zeroize::Zeroizing;
 use zkpnet_actors::coordinator::intake::{Inputs, ProofRequest, RequestInput};
 use zkpnet_api::{CommonOptions, PriorityName, ProveRequest};
@@ -93,7 +94,16 @@ pub(crate) async fn prove(call: Call, payload: Payload, path: Path<String>) -> A
     let read = read_body(&call.request, payload, &call.limits, decode).await;
     let (decoded, room) = read.map_err(|problem| witness::explained(&call.request, problem))?;
     call.intake().require(&circuit, idempotency_key.as_ref()).await?;
-    let receipt = call.submit(order(&circuit, decoded?, idempotency_key)).await?;
+    let request = order(&circuit, decoded?, idempotency_key);
+    let inputs = match &request.input {
+        RequestInput::Circuit { inputs, .. } => Some(Arc::clone(inputs)),
+        RequestInput::Merkle(_) => None,
+    };
+    let receipt = call.submit(request).await?;
+    if let Some(mut inputs) = inputs.and_then(Arc::into_inner) {
+        // `zeroize` wipes spare capacity at once, but elements one by one.
+        inputs.clear();
+    }
     drop(room);
     Ok(respond_after(wait, call, &receipt).await)
 }

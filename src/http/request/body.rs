@@ -147,9 +147,14 @@ async fn decode_body<T: Send + 'static>(
     limits: &Limits,
     decode: impl FnOnce(&[u8]) -> Result<T, Problem> + Send + 'static,
 ) -> Result<(T, Received), Problem> {
-    let body = Zeroizing::new(received.take_bytes());
+    let mut body = Zeroizing::new(received.take_bytes());
     let is_large = body.len() >= OFFLOAD_FROM_BYTES;
-    let run = move || Ok((decode(&body)?, received));
+    let run = move || {
+        let decoded = decode(&body);
+        // `zeroize` wipes spare capacity at once, but elements one by one.
+        body.clear();
+        Ok((decoded?, received))
+    };
     if !is_large {
         return run();
     }

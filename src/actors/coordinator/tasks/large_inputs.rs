@@ -107,9 +107,11 @@ impl TasksHandle {
             };
         }
         self.check_large_input(tenant, &new.circuit, input.len() as u64, false)?;
-        let plain = Zeroizing::new(std::mem::take(input));
+        let mut plain = Zeroizing::new(std::mem::take(input));
         let write = move |store: &Store| {
             let sealed = InputFile::seal(task, &plain);
+            // `zeroize` wipes spare capacity at once, but elements one by one.
+            plain.clear();
             let (key, content) = sealed.map_err(|error| TaskError::Internal(error.to_string()))?;
             let mut draft = store.begin(content.len() as u64).map_err(BlobError::from)?;
             draft.append(&content).map_err(BlobError::from)?;
