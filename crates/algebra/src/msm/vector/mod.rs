@@ -11,6 +11,7 @@
 
 mod collisions;
 mod images;
+mod jacobian;
 mod runs;
 mod sweep;
 
