@@ -1,22 +1,20 @@
-//! BN254: the encoding of proofs, and their verification. A single proof is checked with the
-//! pairings of arkworks, and a batch with [`miller`].
+//! BN254: the encoding of proofs, and their verification.
 
 mod factor;
 mod miller;
+mod tower;
 mod twist;
+mod verifier;
 
-use ark_bn254::{Bn254, Fq, Fq2, Fr, G1Affine, G1Projective, G2Affine};
-use ark_ec::pairing::{MillerLoopOutput, Pairing, PairingOutput};
-use ark_ec::{CurveGroup, VariableBaseMSM};
-use ark_ff::{AdditiveGroup, Field, Zero};
-use rand_core::{CryptoRng, RngCore};
+use ark_bn254::{Bn254, Fq, Fq2, G1Affine, G1Projective, G2Affine};
+use ark_ec::CurveGroup;
+use ark_ec::pairing::{Pairing, PairingOutput};
 use zkpnet_algebra::curve::bn254::{G1, G2};
 use zkpnet_algebra::curve::{Affine, Curve as _};
 use zkpnet_circom::Curve;
 
-use self::factor::{Factor, sum_of_multiples};
-use self::miller::miller_loop;
-use super::{ArkBridge, Engine, PreparedVerifyingKey, Proof, VerifyingKey};
+use self::verifier::PreparedKey;
+use super::{ArkBridge, Engine, Proof};
 use crate::points::{Point, Subgroup, read_uncompressed, write_uncompressed};
 
 impl Engine for Bn254 {
@@ -25,7 +23,7 @@ impl Engine for Bn254 {
 
     #[inline(never)]
     fn pairing_product(g1: &[G1Affine], g2: &[G2Affine]) -> PairingOutput<Self> {
-        Self::multi_pairing(g1, g2)
+        miller::pairing_product(g1, g2).map_or_else(|| Self::multi_pairing(g1, g2), PairingOutput)
     }
 
     fn encode(proof: &Proof<Self>) -> Vec<u8> {
@@ -95,93 +93,6 @@ impl ArkBridge for G2 {
 
     fn is_in_subgroup(point: &G2Affine) -> bool {
         Point::is_in_subgroup(point)
-    }
-}
-
-/// A key with everything computed that does not depend on a proof.
-pub struct PreparedKey {
-    alpha: G1Affine,
-    neg_beta: <Bn254 as Pairing>::G2Prepared,
-    neg_gamma: <Bn254 as Pairing>::G2Prepared,
-    neg_delta: <Bn254 as Pairing>::G2Prepared,
-    alpha_beta: PairingOutput<Bn254>,
-    ic: Vec<G1Affine>,
-}
-
-/// Proofs whose pairings are computed together.
-const BATCH: usize = 32;
-
-impl PreparedVerifyingKey<Bn254> for PreparedKey {
-    fn new(key: &VerifyingKey<Bn254>) -> Self {
-        Self {
-            alpha: key.alpha1,
-            neg_beta: (-key.beta2).into(),
-            neg_gamma: (-key.gamma2).into(),
-            neg_delta: (-key.delta2).into(),
-            alpha_beta: Bn254::pairing_product(&[key.alpha1], &[key.beta2]),
-            ic: key.ic.clone(),
-        }
-    }
-
-    fn verify(&self, proof: &Proof<Bn254>, signals: &[Fr]) -> bool {
-        let inputs = self.prepare_inputs(Fr::ONE, signals);
-        let key_lines = [self.neg_gamma.clone(), self.neg_delta.clone()];
-        let (b, [gamma, delta]) = (proof.b.into(), key_lines);
-        Bn254::multi_pairing([proof.a, inputs, proof.c], [b, gamma, delta]) == self.alpha_beta
-    }
-
-    /// Checks random combinations of proofs, as `bls12_381/batch.rs` explains. If one fails, its
-    /// proofs are checked one by one.
-    fn verify_batch(
-        &self,
-        claims: Vec<(Proof<Bn254>, Vec<Fr>)>,
-        rng: &mut (impl RngCore + CryptoRng),
-    ) -> Vec<bool> {
-        let mut verdicts = Vec::with_capacity(claims.len());
-        for claims in claims.chunks(BATCH) {
-            if claims.len() > 1 && self.all_hold(claims, rng) {
-                verdicts.extend(claims.iter().map(|_| true));
-            } else {
-                verdicts.extend(claims.iter().map(|(proof, signals)| self.verify(proof, signals)));
-            }
-        }
-        verdicts
-    }
-}
-
-impl PreparedKey {
-    /// The public part of the equation: `one` times the constant's point, plus each signal times
-    /// its own point.
-    fn prepare_inputs(&self, one: Fr, signals: &[Fr]) -> G1Affine {
-        let scalars: Vec<Fr> = std::iter::once(one).chain(signals.iter().copied()).collect();
-        G1Projective::msm_unchecked(&self.ic, &scalars).into_affine()
-    }
-
-    fn all_hold(
-        &self,
-        claims: &[(Proof<Bn254>, Vec<Fr>)],
-        rng: &mut (impl RngCore + CryptoRng),
-    ) -> bool {
-        let (mut total, mut signals) = (Fr::ZERO, vec![Fr::ZERO; self.ic.len() - 1]);
-        let mut pairs = Vec::new();
-        let mut terms = Vec::new();
-        for (proof, own) in claims {
-            let factor = Factor::random(rng);
-            let scalar = factor.scalar();
-            total += scalar;
-            signals.iter_mut().zip(own).for_each(|(sum, signal)| *sum += scalar * signal);
-            pairs.push((sum_of_multiples(&[(proof.a, factor)]), proof.b));
-            terms.push((proof.c, factor));
-        }
-        let Some(of_proofs) = miller_loop(&pairs) else { return false };
-        let sums = [
-            self.prepare_inputs(total, &signals),
-            sum_of_multiples(&terms).into_affine(),
-            (self.alpha * total).into_affine(),
-        ];
-        let lines = [self.neg_gamma.clone(), self.neg_delta.clone(), self.neg_beta.clone()];
-        let value = MillerLoopOutput(of_proofs * Bn254::multi_miller_loop(sums, lines).0);
-        Bn254::final_exponentiation(value).is_some_and(|product| product.is_zero())
     }
 }
 
