@@ -37,6 +37,7 @@ pub struct Loader {
     checks: PointChecks,
     has_witness_program: bool,
     is_lazy: bool,
+    is_for_service: bool,
     uses_cache: bool,
     shortcuts: Shortcuts,
 }
@@ -52,6 +53,7 @@ impl Loader {
             checks: POINT_CHECKS,
             has_witness_program: false,
             is_lazy: true,
+            is_for_service: false,
             uses_cache: environment::is_set(environment::GENERATOR_CACHE),
             shortcuts: environment::shortcuts(),
         }
@@ -120,9 +122,9 @@ impl Loader {
 // For zkpnet's service.
 #[doc(hidden)]
 impl Loader {
-    /// A tenant's generator is never interpreted, and uses only the cache in `sources`.
+    /// A tenant's generator is compiled on demand, and uses only the cache in `sources`.
     pub fn sources(self, sources: Sources) -> Self {
-        Self { sources, is_lazy: false, uses_cache: false, ..self }
+        Self { sources, is_for_service: true, uses_cache: false, ..self }
     }
 
     pub fn point_checks(self, checks: PointChecks) -> Self {
@@ -140,6 +142,9 @@ impl Loader {
         }
         match self.has_witness_program {
             true => WitnessCalculator::for_program(self.sources, &self.key, self.limits),
+            false if self.is_for_service => {
+                WitnessCalculator::for_inputs(self.sources, Some(&self.key), self.limits)
+            }
             false => WitnessCalculator::without_constraints(
                 self.sources,
                 &self.key,
