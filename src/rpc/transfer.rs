@@ -89,7 +89,7 @@ struct Sending {
     /// `None` until a piece was read from the disk.
     blob: Option<Outgoing>,
     offset: u64,
-    /// The hash of what was sent, for a file that is sent from its beginning and was not just checked.
+    /// The hash of what was sent, for a whole file that was not just checked.
     hash: Option<Sha256>,
     place: OwnedSemaphorePermit,
 }

@@ -230,8 +230,8 @@ impl Peers {
         Ok(())
     }
 
-    /// Pins a blob whose digest is right. One that is missing or damaged here is fetched. Calls take
-    /// turns, and a copy that was sound a moment ago is not read again.
+    /// Pins a blob whose digest is right. One that is missing or damaged here is fetched. Calls
+    /// take turns, and a copy that was sound a moment ago is not read again.
     pub async fn open(&self, id: BlobId) -> Result<Pin, SpreadError> {
         let opened = self.provide(id, Some(Store::open_unless_recent), self.sources(id)).await;
         opened.map_err(|error| error.into_spread(id.digest))
