@@ -148,9 +148,12 @@ impl ProofJob {
         };
         // The span covers the proof, but not its report.
         drop(span);
-        // The report of the start goes first, even if it was made a moment ago. Its answer is not
-        // awaited, so that a quick proof shares its log entry.
-        tokio::task::yield_now().await;
+        match notes_start {
+            // A failure must not overtake the start, or its attempt would show none.
+            Some(notes_start) if !matches!(news, News::Proven { .. }) => drop(notes_start.await),
+            // A quick proof shares the log entry of its start, which only has to be sent first.
+            _ => tokio::task::yield_now().await,
+        }
         self.report(news, trace).await;
         self.held.remove(self.lease);
     }

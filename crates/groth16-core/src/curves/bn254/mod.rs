@@ -6,8 +6,7 @@ mod tower;
 mod twist;
 mod verifier;
 
-use ark_bn254::{Bn254, Fq, Fq2, G1Affine, G1Projective, G2Affine};
-use ark_ec::CurveGroup;
+use ark_bn254::{Bn254, Fq, Fq2, G1Affine, G2Affine};
 use ark_ec::pairing::{Pairing, PairingOutput};
 use zkpnet_algebra::curve::bn254::{G1, G2};
 use zkpnet_algebra::curve::{Affine, Curve as _};
