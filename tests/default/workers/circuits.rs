@@ -74,10 +74,14 @@ fn held(prover: &Groth16Prover) -> Vec<String> {
 }
 
 fn flip_a_bit(path: &Path) {
+    let written = fs::metadata(path).unwrap().modified().unwrap();
     let mut bytes = fs::read(path).unwrap();
     let middle = bytes.len() / 2;
     bytes[middle] ^= 1;
     fs::write(path, bytes).unwrap();
+    // A coarse clock can give both writes one time, and the store would trust its recent check.
+    let file = File::options().write(true).open(path).unwrap();
+    file.set_modified(written - Duration::from_secs(2)).unwrap();
 }
 
 #[test]
