@@ -120,8 +120,8 @@ impl Counts {
         let proof = phases.map(|phase| phase.on(threads)).into_iter();
         let key = of_a + of_b + of_c + matrices + coefficients + lists + tables;
         let beside_key = proof.fold(u64::from(self.has_r1cs) * matrices, u64::max);
-        // The matrices are built from a list of 1.5 times their size. It is freed before the points
-        // are read, but the allocator does not reuse all of it at once.
+        // The matrices are built from a list of 1.5 times their size. Unless it is small, it is
+        // freed before the points are read, but the allocator does not reuse all of it at once.
         (key + beside_key).max(3 * matrices)
     }
 }

@@ -126,11 +126,7 @@ impl Split for bn254::G2 {
     }
 
     fn psi(point: &Affine<Fq2>) -> Affine<Fq2> {
-        let conjugate = |element: &Fq2| Fq2::new(element.c0, element.c1.neg());
-        Affine {
-            x: conjugate(&point.x).mul(&Config::TWIST_MUL_BY_Q_X),
-            y: conjugate(&point.y).mul(&Config::TWIST_MUL_BY_Q_Y),
-        }
+        bn254::psi(point)
     }
 
     /// Subtracts the combination of the basis that is next to (m, 0, 0, 0). Each coordinate is off

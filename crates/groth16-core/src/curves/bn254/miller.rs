@@ -6,13 +6,12 @@
 
 use ark_bn254::{Config, Fq, Fq2, Fq12, G1Affine, G1Projective, G2Affine};
 use ark_ec::bn::BnConfig as _;
-use zkpnet_algebra::curve::bn254::G2;
+use zkpnet_algebra::curve::bn254::{G2, psi};
 use zkpnet_algebra::curve::{Affine, Chord, Curve as _};
 use zkpnet_algebra::field::BaseField;
 use zkpnet_algebra::wiped::Wiped;
 
 use super::tower;
-use super::twist::psi;
 
 /// What a step of the loop adds to the multiple of the point Q.
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -1,26 +1,14 @@
-//! The endomorphism ψ of the twisted curve, and the subgroup check that is built on it.
+//! The subgroup check of the twisted curve, which is built on its endomorphism ψ.
 
-use ark_bn254::{Config, Fq2, G2Affine, G2Projective};
+use ark_bn254::{Config, G2Affine, G2Projective};
 use ark_ec::bn::BnConfig as _;
 use ark_ff::AdditiveGroup as _;
 use zkpnet_algebra::curve::Affine;
-use zkpnet_algebra::field::BaseField as _;
-
-/// Untwists, applies the Frobenius map, and twists again. In G2, this multiplies by p.
-pub(super) fn psi(point: &Affine<Fq2>) -> Affine<Fq2> {
-    Affine {
-        x: conjugate(&point.x).mul(&Config::TWIST_MUL_BY_Q_X),
-        y: conjugate(&point.y).mul(&Config::TWIST_MUL_BY_Q_Y),
-    }
-}
+use zkpnet_algebra::curve::bn254::{conjugate, psi};
 
 fn projective_psi(point: &G2Projective) -> G2Projective {
     let Affine { x, y } = psi(&Affine { x: point.x, y: point.y });
     G2Projective::new_unchecked(x, y, conjugate(&point.z))
-}
-
-fn conjugate(element: &Fq2) -> Fq2 {
-    Fq2::new(element.c0, element.c1.neg())
 }
 
 /// Whether `(u + 1) Q + ψ(u Q) + ψ²(u Q) = ψ³(2u Q)`, with the curve's parameter u. This is the
