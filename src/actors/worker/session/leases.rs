@@ -148,8 +148,18 @@ impl ProofJob {
         };
         // The span covers the proof, but not its report.
         drop(span);
+        self.report_end(news, notes_start, trace).await;
+    }
+
+    /// Reports how the attempt has ended, after its start.
+    async fn report_end(
+        &self,
+        news: News,
+        notes_start: Option<JoinHandle<()>>,
+        trace: Option<TraceContext>,
+    ) {
         match notes_start {
-            // A failure must not overtake the start, or its attempt would show none.
+            // The ledger treats a lease that has not started differently, so a failure waits.
             Some(notes_start) if !matches!(news, News::Proven { .. }) => drop(notes_start.await),
             // A quick proof shares the log entry of its start, which only has to be sent first.
             _ => tokio::task::yield_now().await,
