@@ -3,8 +3,7 @@
 //! check uses no network and writes nothing.
 
 use super::container::{
-    BackupError, ContainerReader, Manifest, PartDigest, PartKind, PartReader, io_error, open,
-    read_manifest,
+    BackupError, ContainerReader, Manifest, PartDigest, PartKind, io_error, open, read_manifest,
 };
 use super::inventory::may_hide_input;
 use std::collections::{BTreeMap, BTreeSet};
@@ -88,23 +87,20 @@ fn examine_container(
     };
     let (manifest, listed) = loop {
         let mut part = container.next_part()?;
-        match part.kind() {
-            PartKind::Ledger => {
-                let read = read_image(&mut part, path, &mut open_input);
-                ledger = Some(read.map_err(|error| part.failure_or(error))?);
-            }
-            PartKind::Key => {
-                let damaged = |reason| BackupError::damaged(path, format!("a key in it {reason}"));
-                let read = digest_of_sent_key(&mut part).map_err(damaged);
-                keys.push(read.map_err(|error| part.failure_or(error))?);
-            }
-            PartKind::File => keys.push(read_file(&mut part, path)?),
-            PartKind::Input => {
-                inputs.insert(read_file(&mut part, path)?);
-            }
+        let content = match part.kind() {
+            PartKind::Ledger => read_image(&mut part, path, &mut open_input)
+                .map(|image| ledger = Some(image))
+                .map_err(BackupError::from),
+            PartKind::Key => digest_of_sent_key(&mut part)
+                .map(|digest| keys.push(digest))
+                .map_err(|reason| BackupError::damaged(path, format!("a key in it {reason}"))),
+            PartKind::File => read_file(&mut part, path).map(|digest| keys.push(digest)),
+            PartKind::Input => read_file(&mut part, path).map(|digest| inputs.extend([digest])),
             PartKind::Manifest => break read_manifest(part, path)?,
-        }
+        };
+        // A changed byte can look like any other fault of the content, so the hash comes first.
         parts.push(part.end()?);
+        content?;
     };
     container.end()?;
     let Some((image, ledger)) = ledger else {
@@ -161,9 +157,8 @@ pub(super) fn check_data_key(path: &Path, expected: &str) -> Result<DataKey, Bac
 }
 
 /// Reads a user's file to its end, and returns its digest.
-fn read_file<R: Read>(part: &mut PartReader<'_, R>, path: &Path) -> Result<Digest, BackupError> {
-    let digest = sha256(&mut *part);
-    digest.map_err(|error| part.failure_or(io_error("reading", path)(error)))
+fn read_file(part: &mut impl Read, path: &Path) -> Result<Digest, BackupError> {
+    sha256(part).map_err(io_error("reading", path))
 }
 
 /// Checks that the manifest matches the parts.

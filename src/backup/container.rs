@@ -270,11 +270,12 @@ impl<R: Read> PartReader<'_, R> {
 
     /// Reads the rest of the part, and checks its hash.
     pub(super) fn end(mut self) -> Result<PartDigest, BackupError> {
-        let copied = io::copy(&mut self, &mut io::sink());
         if let Some(failure) = self.failure.take() {
             return Err(failure);
         }
-        copied.map_err(io_error("reading", &self.container.path))?;
+        let copied = io::copy(&mut self, &mut io::sink());
+        copied
+            .map_err(|error| self.failure_or(io_error("reading", &self.container.path)(error)))?;
         let stored: [u8; blake3::OUT_LEN] = self.container.take()?;
         let hash = *self.hasher.finalize().as_bytes();
         if stored != hash {

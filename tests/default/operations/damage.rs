@@ -9,6 +9,10 @@ use zkpnet_test_support::Bounded as _;
 
 /// Number of positions at which the file is cut and changed. The file is checked anew for each.
 const SAMPLES: usize = 150;
+/// The magic bytes and the format's number.
+const HEAD_BYTES: usize = 12;
+/// The ledger's bytes follow the kind of the first part and the length of its first piece.
+const LEDGER_START: usize = HEAD_BYTES + 5;
 
 struct Taken {
     lab: Lab,
@@ -47,11 +51,14 @@ fn no_byte_can_be_changed_and_none_left_out_unseen() {
     for at in (0..whole.len()).step_by(step).chain([0, 8, 12, whole.len() - 1]) {
         let mut changed = whole.clone();
         changed[at] ^= 0x10;
-        assert!(
-            checked(&copy, &changed).is_err(),
-            "byte {at} of {} was changed unseen",
-            whole.len()
-        );
+        let refusal = checked(&copy, &changed);
+        let is_told = match refusal {
+            Err(BackupError::NoBackup { .. } | BackupError::OtherFormat { .. }) => at < HEAD_BYTES,
+            // A piece whose length has grown may reach beyond the end of the file.
+            Err(BackupError::Damaged { .. } | BackupError::CutShort { .. }) => at >= HEAD_BYTES,
+            _ => false,
+        };
+        assert!(is_told, "byte {at} of {} was changed: {refusal:?}", whole.len());
         let cut = checked(&copy, &whole[..at]);
         let is_told = match cut {
             Err(BackupError::CutShort { .. }) => at >= 8,
@@ -100,8 +107,8 @@ fn what_cannot_be_restored_is_refused_in_words_of_its_own_and_nothing_is_made() 
     refused("something.else", b"PK\x03\x04 and more of it", "is no backup");
     refused("cut.zkpbak", &whole[..whole.len() / 2], "is cut short");
     let mut changed = whole.clone();
-    changed[whole.len() / 2] ^= 1;
-    refused("changed.zkpbak", &changed, "damaged");
+    changed[LEDGER_START] ^= 1;
+    refused("changed.zkpbak", &changed, "is damaged: the hash of its ledger part");
     let mut newer = whole.clone();
     newer[8] = 2;
     refused(
