@@ -25,6 +25,9 @@ pub(super) const RESPONSE_LIMIT: Duration = Duration::from_secs(5);
 const ASKED_MAX: usize = 12;
 /// The pause before a coordinator is asked again. An election takes a few of these pauses.
 const ASK_AGAIN_AFTER: Duration = Duration::from_millis(250);
+/// For so many pauses, a server is asked again although it names a leader that does not answer. In
+/// that time, a load balancer finds a new leader, and followers replace a lost one.
+const UNREACHED_PAUSES_MAX: u32 = 24;
 
 /// Like `ServiceArgs`, for commands that usually ask a coordinator and not a gateway.
 #[derive(Debug, clap::Args)]
@@ -265,15 +268,24 @@ fn follow_leader<T>(
 ) -> Result<T, Failure> {
     let mut server = server.to_owned();
     let mut asked = 1;
+    let mut first_refusal = None;
     loop {
         match ask(&server)? {
             Err(CallError::Problem { code, .. }) if code == "no_leader" && asked < ASKED_MAX => {}
             other => return Ok(other?),
         }
-        match leader_by(&server)? {
-            Some(leader) if leader != server => server = leader,
+        let refused_at = *first_refusal.get_or_insert_with(Instant::now);
+        match leader_by(&server) {
+            Ok(Some(leader)) if leader != server => server = leader,
             // An election is in progress.
-            _ => std::thread::sleep(pause),
+            Ok(_) => std::thread::sleep(pause),
+            Err(Failure::Call(CallError::NoResponse { .. }))
+                if refused_at.elapsed() < pause * UNREACHED_PAUSES_MAX =>
+            {
+                std::thread::sleep(pause);
+                continue;
+            }
+            Err(failure) => return Err(failure),
         }
         asked += 1;
     }
@@ -283,6 +295,7 @@ fn follow_leader<T>(
 mod tests {
     use super::*;
     use std::cell::RefCell;
+    use zkpnet_base::client::Cause;
 
     fn no_leader() -> CallError {
         let text = String::new();
@@ -313,6 +326,31 @@ mod tests {
         );
         assert!(matches!(response, Ok("done")));
         assert_eq!(*asked.borrow(), ["http://a", "http://b", "http://c"]);
+    }
+
+    fn unreached_leader(_: &str) -> Result<Option<String>, Failure> {
+        let (base, reason) = ("http://leader".to_owned(), "no such host".to_owned());
+        Err(CallError::NoResponse { base, reason, cause: Cause::Other }.into())
+    }
+
+    #[test]
+    fn a_load_balancer_is_asked_again_if_the_new_leader_is_out_of_reach() {
+        let mut responses = vec![Ok("done"), Err(no_leader())];
+        let ask = |server: &str| {
+            assert_eq!(server, "http://balancer");
+            Ok(responses.pop().unwrap())
+        };
+        let response = follow_leader("http://balancer", ask, unreached_leader, ASK_AGAIN_AFTER);
+        assert!(matches!(response, Ok("done")));
+    }
+
+    #[test]
+    fn a_leader_that_stays_out_of_reach_is_named_in_the_error() {
+        let refuse = |_: &str| Ok(Err::<(), _>(no_leader()));
+        let response =
+            follow_leader("http://a", refuse, unreached_leader, Duration::from_millis(1));
+        let Err(Failure::Call(error)) = response else { panic!("the change has not failed") };
+        assert_eq!(error.to_string(), "no answer from http://leader: no such host");
     }
 
     #[test]

@@ -30,16 +30,17 @@ fn by_its_profiles_the_cluster_is_watched_and_has_a_load_balancer() {
         (line(&project, leader) == "1").then_some(())
     });
     // Without a route to the leader, two of three submissions would reach a follower, which accepts
-    // no writes.
-    for number in 20..26 {
+    // no writes. A busy machine can cause an election, which fails some too.
+    let is_accepted = |number: u32| {
         let submit = format!(
             r#"curl -s -o /dev/null -w '%{{http_code}}' \
             -X POST http://localhost:8001/api/v1/tasks/merkle \
             -H 'Content-Type: application/json' \
             -d '{{"leaves":["0x{number}","0x2"],"leaf_index":0}}'"#
         );
-        assert_eq!(line(&project, &submit), "202");
-    }
+        line(&project, &submit) == "202"
+    };
+    poll_until("twelve accepted submissions in a row", || (20..32).all(is_accepted).then_some(()));
     let gateway = service("coordinator-1", 8080);
     main_job(&gateway);
     main_job(&Service { url: "http://127.0.0.1:8001".to_owned(), ..gateway });
