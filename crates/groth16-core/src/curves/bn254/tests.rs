@@ -4,6 +4,8 @@ use super::factor::{Factor, sum_of_multiples};
 use super::miller::{Lines, miller_loop};
 use super::tower::final_exponentiation;
 use super::twist::is_in_subgroup;
+use super::verifier::PreparedKey;
+use crate::curves::{PreparedVerifyingKey as _, Proof, VerifyingKey};
 use ark_bn254::{Bn254, Fq2, Fr, G1Affine, G1Projective, G2Affine, g2};
 use ark_ec::pairing::Pairing;
 use ark_ec::{AffineRepr, CurveConfig, CurveGroup};
@@ -51,6 +53,33 @@ fn the_miller_loops_give_the_product_of_the_pairings() {
     }
     let vertical = G2Affine::new_unchecked(right.x, Fq2::zero());
     assert!(Lines::of_each(&[right, vertical]).is_none());
+}
+
+#[test]
+fn one_thread_and_two_give_the_same_verdicts() {
+    let in_g1 = |factor: u64| (G1Affine::generator() * Fr::from(factor)).into_affine();
+    let in_g2 = |factor: u64| (G2Affine::generator() * Fr::from(factor)).into_affine();
+    let key = PreparedKey::new(&VerifyingKey {
+        alpha1: in_g1(2),
+        beta1: in_g1(3),
+        beta2: in_g2(3),
+        gamma2: in_g2(5),
+        delta1: in_g1(7),
+        delta2: in_g2(7),
+        ic: vec![in_g1(1), in_g1(4)],
+    });
+    // 10 · 10 = 2 · 3 + (1 + 4 · 2) · 5 + 7 · 7.
+    let proofs = [[10, 10, 7], [11, 10, 7], [10, 11, 7], [10, 10, 8]].map(|[a, b, c]| Proof {
+        a: in_g1(a),
+        b: in_g2(b),
+        c: in_g1(c),
+    });
+    let verdicts = |signal: u64| proofs.each_ref().map(|proof| key.verify(proof, &[signal.into()]));
+    for threads in [1, 2] {
+        let pool = rayon::ThreadPoolBuilder::new().num_threads(threads).build().unwrap();
+        assert_eq!(pool.install(|| verdicts(2)), [true, false, false, false]);
+        assert_eq!(pool.install(|| verdicts(3)), [false; 4]);
+    }
 }
 
 #[test]

@@ -47,15 +47,23 @@ impl PreparedVerifyingKey<Bn254> for PreparedKey {
     }
 
     fn verify(&self, proof: &Proof<Bn254>, signals: &[Fr]) -> bool {
-        let Some((key, own)) = self.lines.as_ref().zip(Lines::of_each(&[proof.b])) else {
-            return false;
+        let Some(key) = &self.lines else { return false };
+        let key_pairs = || {
+            let inputs = self.prepare_inputs(Fr::ONE, signals);
+            [(inputs, &key.neg_gamma), (proof.c.into(), &key.neg_delta)]
         };
-        let value = miller_loop(&[
-            (proof.a.into(), &own[0]),
-            (self.prepare_inputs(Fr::ONE, signals), &key.neg_gamma),
-            (proof.c.into(), &key.neg_delta),
-        ]);
-        is_one(&tower::product(&value, &key.alpha_beta))
+        let with_own_pair = |others: &[(G1Projective, &Lines)]| {
+            let own = Lines::of_each(&[proof.b])?;
+            Some(miller_loop(&[&[(proof.a.into(), &own[0])], others].concat()))
+        };
+        // A prover's other threads are idle by now. Two loops end sooner, but share no squarings.
+        let loops = if rayon::current_thread_index().is_some() && rayon::current_num_threads() > 1 {
+            let (own, others) = rayon::join(|| with_own_pair(&[]), || miller_loop(&key_pairs()));
+            own.map(|own| tower::product(&own, &others))
+        } else {
+            with_own_pair(&key_pairs())
+        };
+        loops.is_some_and(|loops| is_one(&tower::product(&loops, &key.alpha_beta)))
     }
 
     /// Checks random combinations of proofs, as `bls12_381/batch.rs` explains. If one fails, its
