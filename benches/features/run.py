@@ -85,21 +85,25 @@ def measure(rows: list[Row], programs: dict[str, Path], rounds: int, seconds: fl
             gaps[turn] = FAILED
             print(f"{FAILED}: {names[turn]}: {type(error).__name__}: {error}", file=sys.stderr)
 
-    # The first round sets the sides up, which does not count for the budget. It begins with zkpnet,
-    # because no other side is of use without it.
+    # The first round sets the sides up. It begins with zkpnet, because no other side is of use
+    # without it. Whoever comes first pays for cold caches, so it counts only if no other round fits.
     for turns in sides:
         for turn in turns.values():
             if not costs[turn] and turn not in gaps and turns[OURS] not in gaps:
                 take(turn)
-    spent = sum(cost.wall_seconds for first in costs.values() for cost in first)
-    for number in range(1, rounds):
-        if spent / number * (number + 1) > seconds * sum(turns[OURS] not in gaps for turns in sides):
+    budget = seconds * sum(turns[OURS] not in gaps for turns in sides)
+    latest = sum(cost.wall_seconds for first in costs.values() for cost in first)
+    for number in range(rounds):
+        if latest > budget:
             break
         begin = time.monotonic()
         active = [turn for turn in costs if costs[turn] and turn not in gaps]
         for turn in random.Random(number).sample(active, len(active)):
+            if number == 0:
+                costs[turn].clear()
             take(turn)
-        spent += time.monotonic() - begin
+        latest = time.monotonic() - begin
+        budget -= latest
     gaps = {turn: NOT_MEASURED for turn in costs if not costs[turn]} | gaps
     return [
         Result(

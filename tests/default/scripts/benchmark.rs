@@ -12,7 +12,7 @@ fn benchmark(folder: &Path, arguments: &[&str]) -> Output {
     let mut command = Command::new("python3");
     command.arg("-B").arg(repository().join("benches/features/run.py"));
     command.arg("--zkpnet").arg(zkpnet().get_program());
-    command.args(["--tiny", "--rounds", "1", "--peers", "."]).args(arguments);
+    command.args(["--tiny", "--seconds", "0", "--peers", "."]).args(arguments);
     command.current_dir(folder).bounded_output().unwrap()
 }
 
