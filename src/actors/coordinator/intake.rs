@@ -298,6 +298,8 @@ impl Intake<'_> {
             return Ok((CheckedRequest { digest, ..new }, Duration::ZERO));
         }
         self.require(&circuit, None).await?;
+        // A follower can store no task, so the leader would compute its witness again.
+        self.tasks.require_leader()?;
         if options.pinned_key.is_some() {
             self.require_current().await?;
             self.tasks.check_pin(&circuit, options)?;

@@ -185,6 +185,24 @@ fn a_tenant_changes_its_circuits_at_a_follower_and_through_the_gateway() {
 
 #[test]
 #[ignore = "is slow"]
+fn a_follower_refuses_a_task_before_it_checks_the_inputs() {
+    let lab = Lab::new();
+    let places = lab.places(3, "coordinator");
+    let (_coordinators, _gateway, gateway) = cluster(&lab, &places);
+    let operator = User::operator(&lab, &gateway);
+    operator.add_circuit(true);
+    let wrong = json!({"inputs": {"no_such_input": 1}});
+    assert_eq!(operator.send("POST", "circuits/age/prove", &wrong).status, 422);
+    // The leader can change between finding a follower and asking it.
+    poll_until("a follower's refusal", || {
+        let answer =
+            operator.at(&follower(&places)).send_once("POST", "circuits/age/prove", &wrong);
+        (answer.status == 503 && answer.text.contains("no_leader")).then_some(())
+    });
+}
+
+#[test]
+#[ignore = "is slow"]
 fn a_follower_knows_a_tenant_its_quota_and_its_keys_once_they_are_acknowledged() {
     let lab = Lab::new();
     let places = lab.places(3, "coordinator");
