@@ -134,8 +134,10 @@ pub(super) fn results(args: &ResultsArgs) -> Result<Verdict, Failure> {
     let is_exported = args.format.is_some() || args.to.is_some();
     let format = is_exported.then(|| program.format_and_files().0);
     let client = args.service.client()?;
-    let (mut cursor, mut warnings) = (None::<String>, BTreeSet::new());
-    let (mut tasks, mut proofs) = (0, 0);
+    let mut cursor = None::<String>;
+    let mut warnings = BTreeSet::new();
+    let mut tasks = 0;
+    let mut proofs = 0;
     loop {
         let query =
             [("status", args.status.as_deref()), ("format", format), ("cursor", cursor.as_deref())];
@@ -210,7 +212,8 @@ fn change(args: &ChangeArgs, change: &Change) -> Result<Verdict, Failure> {
                 print_note(&format!("{} {} so far; repeat the command", all.affected, change.done));
             }
         })?)?;
-        let (affected, skipped) = (all.affected + part.affected, all.skipped + part.skipped);
+        let affected = all.affected + part.affected;
+        let skipped = all.skipped + part.skipped;
         all = JobChangeResponse { affected, skipped, ..part };
         if all.next_cursor.is_none() {
             break;

@@ -329,7 +329,8 @@ mod tests {
     }
 
     fn unreached_leader(_: &str) -> Result<Option<String>, Failure> {
-        let (base, reason) = ("http://leader".to_owned(), "no such host".to_owned());
+        let base = "http://leader".to_owned();
+        let reason = "no such host".to_owned();
         Err(CallError::NoResponse { base, reason, cause: Cause::Other }.into())
     }
 

@@ -121,7 +121,8 @@ pub(super) fn poll(
     wait: Duration,
     mut has_answered: bool,
 ) -> Result<Value, Failure> {
-    let (began, waiting) = (Instant::now(), Waiting::new(awaited.activity));
+    let began = Instant::now();
+    let waiting = Waiting::new(awaited.activity);
     let mark = if awaited.path.contains('?') { '&' } else { '?' };
     let step_max = if waiting.is_shown() { awaited.shown_step_max } else { WAIT_STEP_MAX };
     let (left, mut pause) = (|| wait.saturating_sub(began.elapsed()), READ_PAUSE);

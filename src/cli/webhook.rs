@@ -165,7 +165,8 @@ fn webhooks(list: WebhookListResponse) -> String {
     table_of(["ID", "URL", "EVENTS", "STATUS", "DROPPED", "ONLY"], list.webhooks, |webhook| {
         let labels = webhook.meta.iter().map(|(name, value)| format!("{name}={value}"));
         let only: Vec<String> = webhook.circuit.into_iter().chain(labels).collect();
-        let (events, dropped) = (webhook.events.join(","), webhook.dropped.to_string());
+        let events = webhook.events.join(",");
+        let dropped = webhook.dropped.to_string();
         [webhook.id, webhook.url, events, webhook.status, dropped, only.join(" ")]
     })
 }

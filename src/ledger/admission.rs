@@ -60,7 +60,8 @@ impl Ledger {
     pub fn too_late(&self, arrival: Arrival, now: UnixMillis, slots: u64) -> Option<TooLate> {
         let (Arrival { circuit, allowed_ms, .. }, now) = (arrival, now.max(self.meta.now));
         let active = self.workers.values().filter(|worker| worker.state == WorkerState::Active);
-        let (active, needs) = (Vec::from_iter(active), self.needs_for(arrival.tenant, circuit));
+        let active = Vec::from_iter(active);
+        let needs = self.needs_for(arrival.tenant, circuit);
         let own = Vec::from_iter(active.iter().copied().filter(|it| needs.suit(it, circuit)));
         if slots == 0 || own.is_empty() {
             return None;

@@ -238,7 +238,8 @@ impl Ledger {
             let suits = |worker: &&Worker| self.needs_of_task(next).suit(worker, &next.circuit);
             own.as_ref().is_some_and(|own| !own.iter().any(suits))
         };
-        let (mut ahead, mut seen) = (Vec::new(), BTreeSet::from([group(task)]));
+        let mut ahead = Vec::new();
+        let mut seen = BTreeSet::from([group(task)]);
         while ahead.len() <= AHEAD_MAX {
             let next = queue.next()?;
             if next.id == task.id {

@@ -53,7 +53,8 @@ impl Ledger {
             add(circuit, tenant, None, counts);
         }
         for preparation in self.preparations() {
-            let (circuit, memory) = (&preparation.job.circuit, Some(preparation.memory_bytes));
+            let circuit = &preparation.job.circuit;
+            let memory = Some(preparation.memory_bytes);
             let tenant = circuit.tenant();
             match &preparation.state {
                 PreparationState::Waiting => add(circuit, tenant, memory, [1, 0, 0]),

@@ -402,7 +402,8 @@ impl Opened {
     /// Removes the input's length and the padding in place.
     fn from_filled(mut input: Zeroizing<Vec<u8>>) -> Option<Self> {
         let (length, padded): (&Length, _) = input.split_first_chunk()?;
-        let (length, room) = (u32::from_le_bytes(*length) as usize, padded.len());
+        let length = u32::from_le_bytes(*length) as usize;
+        let room = padded.len();
         input.drain(..size_of::<Length>());
         input.truncate(length);
         (length <= room).then_some(Self { input, room })

@@ -278,14 +278,16 @@ fn write_coefficients<F: Element>(file: &mut impl Write, r1cs: &R1cs) -> io::Res
     let appended = r1cs.public_signals() as usize + 1;
     let count = u32::try_from(a.terms() + b.terms() + appended)
         .map_err(|_| io::Error::other("too many coefficients"))?;
-    let (encoder, mut bytes) = (Encoder::<F>::new(), count.to_le_bytes().to_vec());
+    let encoder = Encoder::<F>::new();
+    let mut bytes = count.to_le_bytes().to_vec();
     let scaled = |value: &[u8; 32]| Some(encoder.scaled(F::from_le(value)?));
     let values: Option<Vec<F>> = r1cs.coefficients.iter().map(scaled).collect();
     let values = values.ok_or_else(|| io::Error::other(GenerateError::Coefficient))?;
     for row in 0..r1cs.constraints() {
         for (matrix, terms) in [a.row(row), b.row(row)].into_iter().enumerate() {
             for term in terms {
-                let (wire, value) = (term.wire as usize, values[term.coefficient as usize]);
+                let wire = term.wire as usize;
+                let value = values[term.coefficient as usize];
                 Encoder::push_scaled(Entry { matrix, row, wire, value }, &mut bytes);
             }
         }

@@ -136,7 +136,8 @@ impl RestrictedClient {
 
     /// The latest one is taken, so that those that are not needed expire.
     fn take_idle(&self, route: &Route) -> Option<Connection> {
-        let (mut idle, now) = (self.idle.lock(), Instant::now());
+        let mut idle = self.idle.lock();
+        let now = Instant::now();
         let place = idle.iter().rposition(|known| known.route == *route && known.is_usable(now))?;
         idle.remove(place)
     }

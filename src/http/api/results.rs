@@ -97,7 +97,8 @@ pub(crate) async fn by_id(call: Call, payload: Payload) -> ApiResult {
         let place = text.parse().ok().filter(|place| *place < tasks.len());
         place.ok_or("is not a cursor of these ids; begin again without one")
     })?;
-    let (tenant, state) = (call.caller.tenant, &call.state);
+    let tenant = call.caller.tenant;
+    let state = &call.state;
     let get = |limit| GetResults { tenant, tasks: tasks.clone(), limit };
     let views = tokio::select! {
         biased;
@@ -164,7 +165,8 @@ pub(crate) async fn by_label(call: Call) -> ApiResult {
     let filter = take_filter(&mut query, &call.caller)?;
     let format = take_format(&mut query)?;
     let before = query.take_as("cursor", |text| decode(text, &filter))?;
-    let (tenant, consistency) = (call.caller.tenant, Consistency::Linearizable);
+    let tenant = call.caller.tenant;
+    let consistency = Consistency::Linearizable;
     let limit = RESULTS_MAX as u16;
     let list = ListTasks { tenant, filter: filter.clone(), before, limit, consistency };
     let (list, places) = call.state.tasks.list_with_places(list).await?;

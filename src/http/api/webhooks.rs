@@ -64,7 +64,8 @@ fn with_secret(
     secret: &str,
     RequestId(request_id): RequestId,
 ) -> NewWebhookResponse {
-    let (secret, document) = (secret.to_owned(), webhook_document(webhook, Some(filter)));
+    let secret = secret.to_owned();
+    let document = webhook_document(webhook, Some(filter));
     NewWebhookResponse { success: true, secret, document, request_id }
 }
 

@@ -108,7 +108,8 @@ pub(crate) async fn list(
     if let Some(task) = task_with_id(&state, caller, &wanted.find).await {
         return Ok(to_task(task));
     }
-    let (reader, consistency) = (scope.reader, Consistency::Linearizable);
+    let reader = scope.reader;
+    let consistency = Consistency::Linearizable;
     let now = state.raft.now();
     let viewer = Viewer::new(caller, &state);
     let circuits = CircuitNames::read(&state, reader.tenant);

@@ -146,7 +146,9 @@ fn an_input_that_failed_tasks_share_goes_with_the_last_of_them() {
 
 #[test]
 fn the_input_of_a_failed_task_does_not_outlast_its_tenants_retention() {
-    let (mut world, tenant, age_ms) = (with_circuit(), TenantId::DEFAULT, DAY_MS / 24);
+    let mut world = with_circuit();
+    let tenant = TenantId::DEFAULT;
+    let age_ms = DAY_MS / 24;
     let retention_age_ms = Some(Some(age_ms));
     let change = SettingsChange { retention_age_ms, ..SettingsChange::default() };
     world.done(Command::ChangeTenant { tenant, change, at: world.now });

@@ -24,7 +24,8 @@ impl World {
     }
 
     fn delete_all(&mut self, tasks: &[TaskId]) -> Result<Reply, Rejection> {
-        let (labels, tasks) = (job("7").labels, tasks.to_vec());
+        let labels = job("7").labels;
+        let tasks = tasks.to_vec();
         self.apply(Command::DeleteTasks { tenant: DEFAULT, labels, tasks }).reply
     }
 }
@@ -70,7 +71,8 @@ fn only_the_tenants_finished_tasks_with_the_label_are_deleted() {
     let all = [(DEFAULT, "7"), (DEFAULT, "8"), (other, "7"), (DEFAULT, "7")]
         .map(|(tenant, name)| world.submit_to_job(tenant, name));
     all[..3].iter().for_each(|task| _ = world.cancel(*task));
-    let (labels, tasks) = (Labels::default(), all.to_vec());
+    let labels = Labels::default();
+    let tasks = all.to_vec();
     assert!(world.apply(Command::DeleteTasks { tenant: DEFAULT, labels, tasks }).reply.is_err());
     assert_eq!(world.delete_all(&all), Ok(Reply::Affected(1)));
     assert_eq!(all.map(|id| world.ledger.task(id).is_some()), [false, true, true, true]);

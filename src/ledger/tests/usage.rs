@@ -10,7 +10,8 @@ fn effort(cpu_us: u64) -> Effort {
 }
 
 fn report(world: &World, task: TaskId, attempt: Attempt, end: Reported, cpu_us: u64) -> Command {
-    let (worker, effort) = (worker(), effort(cpu_us));
+    let worker = worker();
+    let effort = effort(cpu_us);
     Command::Report(Box::new(AttemptReport { task, attempt, worker, end, effort, at: world.now }))
 }
 
@@ -74,7 +75,8 @@ fn only_the_worker_of_an_attempt_can_charge_it() {
     let mut world = World::with_worker(1);
     let task = world.submit();
     let attempt = world.grant(task);
-    let (worker, end) = (WorkerId::new("other").unwrap(), Reported::Nothing);
+    let worker = WorkerId::new("other").unwrap();
+    let end = Reported::Nothing;
     let forged = AttemptReport { task, attempt, worker, end, effort: effort(9), at: world.now };
     world.done(Command::Report(Box::new(forged)));
     assert_eq!((world.task(task).cpu_us, rows(&world, TenantId::DEFAULT)), (None, Vec::new()));

@@ -27,7 +27,8 @@ fn a_replacement_names_both_keys_and_one_command_undoes_it() {
     says(client, 0, "circuit add square.r1cs honest.zkey square.ptau", &["key ceremony"]);
     says(client, 1, "circuit rollback square", &["no previous version"]);
     let first = shown(client, "square");
-    let (version, key) = (text(&first["version"]), text(&first["verifying_key"]));
+    let version = text(&first["version"]);
+    let key = text(&first["verifying_key"]);
     let replace = "circuit add square.r1cs erased.zkey --replace --keep-inputs false -o json";
     let said = says(client, 0, replace, &[&format!(r#""previous_verifying_key": "{key}""#)]);
     let second = shown(client, "square");

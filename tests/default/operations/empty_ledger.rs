@@ -10,7 +10,8 @@ use zkpnet_sealing::DataKey;
 #[test]
 fn the_backup_of_a_ledger_without_records_is_restored() {
     let lab = Lab::new();
-    let (old, node) = (lab.path("old"), NodeId(1));
+    let old = lab.path("old");
+    let node = NodeId(1);
     // Raising the rules would be the first command.
     let config = RaftConfig { rules_max: RulesVersion::FIRST, ..RaftConfig::new(node, &old) };
     tokio::runtime::Runtime::new().unwrap().block_on(async {

@@ -48,7 +48,8 @@ async fn only_the_successor_gets_them_and_a_leader_stays_until_it_has() {
     })
     .await;
     let next = (leader + 1) % 3;
-    let (raft, successor) = (&nodes[leader].raft, &nodes[next]);
+    let raft = &nodes[leader].raft;
+    let successor = &nodes[next];
 
     let follower = &nodes[(leader + 2) % 3];
     let request = PeerRequest::Secret { term: raft.status().term, part: Secret(vec![3]) };

@@ -128,9 +128,11 @@ mod tests {
 
     #[test]
     fn parts_cover_all_operands_within_both_limits() {
-        let (few, size) = (2 * GROUPS_MAX + 5, 10 * GROUPS_MAX);
+        let few = 2 * GROUPS_MAX + 5;
+        let size = 10 * GROUPS_MAX;
         let counts = [[2, 0, 1].repeat(few), vec![2 * size as u32 + 1], vec![50; few]].concat();
-        let (parts, mut done) = (parts(&counts, size), 0);
+        let parts = parts(&counts, size);
+        let mut done = 0;
         for part in &parts {
             let counts = &counts[part.buckets.clone()];
             assert!(part.operands.start == done && part.operands.len() <= size);

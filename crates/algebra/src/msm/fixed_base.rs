@@ -145,7 +145,8 @@ impl<C: Curve, A: Adder<C>> Tables<C, A> {
     #[inline]
     fn operands(&self, scalar: &Integer, mut take: impl FnMut(Operand)) {
         let Signed { mut magnitude, negative } = Signed::new::<C>(scalar);
-        let (bits, mut carry) = (self.window_bits, 0u32);
+        let bits = self.window_bits;
+        let mut carry = 0u32;
         let half = 1u32 << (bits - 1);
         for window in 0..self.window_count() {
             let (limb, shift) = (window * bits / 64, window * bits % 64);

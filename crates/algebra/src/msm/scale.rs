@@ -94,7 +94,8 @@ fn nontrivial_products<'a, C: Split>(
 }
 
 fn multiply<C: Split, A: Multiplier<C>>(adder: A, work: &mut [Product<'_, C::Field>]) {
-    let (len, base) = (work.len(), base::<C>());
+    let len = work.len();
+    let base = base::<C>();
     let parts = 1 + usize::from(C::HAS_PSI);
     let mut digits = Wiped::blanks(Digit::default(), WINDOWS_MAX * parts * len);
     let mut windows = 0;
@@ -153,7 +154,8 @@ impl<C: Split, A: Adder<C>> Rows<C, A> {
     }
 
     fn append_table(&mut self, bases: impl Iterator<Item = Affine<C::Field>>) {
-        let (len, before) = (self.len, self.points.len() / self.len - 1);
+        let len = self.len;
+        let before = self.points.len() / self.len - 1;
         self.points.extend(bases.map(|point| A::pack(&point)));
         self.append_rotations();
         for multiple in 1..base::<C>().multiples {

@@ -162,7 +162,8 @@ impl<'a, C: ArkBridge> PointIntt<'a, C> {
         let (places, factors): (Vec<_>, Vec<_>) =
             both.zip(factors).filter(|(_, factor)| *factor != Factor::default()).unzip();
         let mut points: Vec<_> = places.iter().map(|place| **place).collect();
-        let (twiddles, of_n) = (&self.twiddles, self.factor);
+        let twiddles = &self.twiddles;
+        let of_n = self.factor;
         self.batched.scale(&mut points, &|i| {
             let twiddle = twiddles.get(factors[i].exponent);
             integer(if factors[i].divides { twiddle * of_n } else { twiddle })

@@ -104,7 +104,8 @@ impl Parts {
         // A new leader's copy of the ledger may lack a longer retention that was just set.
         let current = self.raft.query(own_retentions, Consistency::Linearizable).await;
         let Ok(own) = current else { return recorded.map(|()| 0) };
-        let (rules, now) = (&archive.retention, self.raft.now());
+        let rules = &archive.retention;
+        let now = self.raft.now();
         let removed = archive.store.enforce_retention(rules, &own.value, now, rows_max).await?;
         if removed > 0 {
             tracing::info!(removed, "deleted old tasks from the archive");

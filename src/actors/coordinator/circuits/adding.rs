@@ -398,7 +398,8 @@ impl CircuitService {
     /// All versions of a name share one queue. So a version that no worker can prove would also
     /// stop the open tasks of the present one.
     pub(super) fn require_worker_for(&self, new: &UserCircuit) -> Result<(), CircuitError> {
-        let (id, memory_max) = (&new.id, self.raft.fleet().worker_memory_max);
+        let id = &new.id;
+        let memory_max = self.raft.fleet().worker_memory_max;
         let lacks_memory = self.raft.with_ledger(|ledger| {
             let needs = ledger.needs_of(id);
             let largest = ledger.largest_for(id, needs, memory_max);

@@ -70,7 +70,8 @@ impl TasksHandle {
         filter: &TaskFilter,
         progress: &mut JobProgress,
     ) -> Result<(), TaskError> {
-        let (raft, before) = (&self.parts.raft, progress.next.and_then(|place| place.sequence));
+        let raft = &self.parts.raft;
+        let before = progress.next.and_then(|place| place.sequence);
         let step = self.job_step(tenant, filter, before).await;
         let open = step.tasks.iter().filter(|task| task.status.is_open());
         let open: Vec<_> = open.map(|task| task.id).collect();

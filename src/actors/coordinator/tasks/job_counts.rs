@@ -89,7 +89,8 @@ impl TasksHandle {
         filter: &TaskFilter,
     ) -> Result<Vec<JobTask>, TaskError> {
         self.catch_up().await?;
-        let (mut tasks, mut before) = (Vec::new(), None);
+        let mut tasks = Vec::new();
+        let mut before = None;
         loop {
             let step = self.job_step(tenant, filter, before).await;
             tasks.extend(step.tasks);

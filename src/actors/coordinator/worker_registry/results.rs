@@ -81,7 +81,8 @@ async fn report(
         && (is_stopped || matches!(recorded, Err(WorkerError::Refused(_))))
         && parts.raft.with_ledger(Ledger::is_upgraded)
     {
-        let (end, at) = (Reported::Nothing, parts.raft.now());
+        let end = Reported::Nothing;
+        let at = parts.raft.now();
         let late = AttemptReport { task, attempt, worker, end, effort, at };
         propose(&parts.raft, Command::Report(Box::new(late))).await?;
     }

@@ -201,9 +201,11 @@ impl ProofJob {
     fn keep(&self, proven: Proven, span: &TraceContext) -> News {
         let (task, attempt) = self.lease;
         let proof = proven.proof.bytes().to_vec();
-        let (proving, effort) = (proven.took, self.effort);
+        let proving = proven.took;
+        let effort = self.effort;
         self.held.finish(UnreportedProof { task, attempt, proof: proof.clone(), proving, effort });
-        let (ms, trace_id) = (proving.as_secs_f64() * 1e3, span.trace());
+        let ms = proving.as_secs_f64() * 1e3;
+        let trace_id = span.trace();
         tracing::info!(%task, attempt = attempt.0, %trace_id, ms, "made a proof");
         News::Proven { proof, proving, checked: proven.proof.checked().map(Arc::new) }
     }

@@ -33,7 +33,8 @@ impl Server {
         tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
                 counted.fetch_add(1, Ordering::SeqCst);
-                let (mut stream, response) = (BufReader::new(stream), response.clone());
+                let mut stream = BufReader::new(stream);
+                let response = response.clone();
                 tokio::spawn(async move {
                     let mut requests = 0;
                     while head(&mut stream).await.is_some() && requests < requests_max {
@@ -63,7 +64,8 @@ fn client(connections_max: usize) -> RestrictedClient {
 
 #[tokio::test]
 async fn a_connection_serves_its_owner_again_with_a_new_budget_for_each_response() {
-    let (server, client) = (Server::start(usize::MAX, HEAD_BYTES_MAX).await, client(8));
+    let server = Server::start(usize::MAX, HEAD_BYTES_MAX).await;
+    let client = client(8);
     for _ in 0..5 {
         assert_eq!(server.call(&client, 1).await, 1);
     }
@@ -72,7 +74,8 @@ async fn a_connection_serves_its_owner_again_with_a_new_budget_for_each_response
 
 #[tokio::test]
 async fn a_connection_that_the_server_closes_under_a_request_is_no_failure() {
-    let (server, client) = (Server::start(1, 0).await, client(8));
+    let server = Server::start(1, 0).await;
+    let client = client(8);
     for connections in 1..=3 {
         assert_eq!(server.call(&client, 1).await, connections);
     }
@@ -83,13 +86,15 @@ async fn a_connection_that_the_server_closes_under_a_request_is_no_failure() {
 
 #[tokio::test]
 async fn a_long_body_ends_its_connection_and_the_status_counts() {
-    let (server, client) = (Server::start(usize::MAX, 4 * HEAD_BYTES_MAX).await, client(8));
+    let server = Server::start(usize::MAX, 4 * HEAD_BYTES_MAX).await;
+    let client = client(8);
     assert_eq!([server.call(&client, 1).await, server.call(&client, 1).await], [1, 2]);
 }
 
 #[tokio::test]
 async fn idle_connections_make_room_and_expire() {
-    let (server, client) = (Server::start(usize::MAX, 0).await, client(2));
+    let server = Server::start(usize::MAX, 0).await;
+    let client = client(2);
     for owner in 1..=3 {
         server.call(&client, owner).await;
     }
@@ -115,7 +120,8 @@ async fn it_connects_to_no_address_that_is_not_allowed() {
 #[tokio::test]
 async fn it_waits_for_no_silent_server_and_reads_no_interim_answers_without_end() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let (url, client) = (format!("http://{}", listener.local_addr().unwrap()), client(8));
+    let url = format!("http://{}", listener.local_addr().unwrap());
+    let client = client(8);
     let server = tokio::spawn(async move {
         let mut stream = BufReader::new(listener.accept().await.unwrap().0);
         head(&mut stream).await;

@@ -54,7 +54,8 @@ impl<S: Simd, const K: usize> Work for Products<'_, S, K> {
 
     #[inline(always)]
     fn run(self) -> bool {
-        let (simd, groups) = (self.simd, self.products.len().div_ceil(LANES));
+        let simd = self.simd;
+        let groups = self.products.len().div_ceil(LANES);
         let one = simd.splat(&Packed::pack(&BaseField::ONE));
         let half = simd.splat(&Packed::pack(&Prime::<S>::ONE.add(&BaseField::ONE).invert()));
         // Jacobian coordinates reveal digits, so they are wiped.
@@ -87,14 +88,16 @@ impl<S: Simd, const K: usize> Products<'_, S, K> {
     /// The products of one group. Unused lanes repeat the last point.
     #[inline(always)]
     fn product(&self, group: usize, one: &S::Lanes) -> Jacobian<S::Lanes> {
-        let (simd, len) = (self.simd, self.products.len());
+        let simd = self.simd;
+        let len = self.products.len();
         let mut sum = Jacobian { x: *one, w: *one, z: *one };
         // The lanes whose sum is not at infinity.
         let mut begun = 0;
         for (window, digits) in self.digits.chunks(len).enumerate().rev() {
             // The doublings of each later window negate the sum.
             let mut negated = if window % 2 == 1 { u8::MAX } else { 0 };
-            let (mut operands, mut nonzero) = ([Operand::default(); LANES], 0);
+            let mut operands = [Operand::default(); LANES];
+            let mut nonzero = 0;
             for (lane, operand) in operands.iter_mut().enumerate() {
                 let i = (LANES * group + lane).min(len - 1);
                 *operand = digits[i].operand(len, i);
@@ -198,7 +201,8 @@ mod tests {
 
     /// Two points have digits that are zero, so that the first group takes every path.
     fn assert_products_keep_the_bounds<C: Curve, A: Multiplier<C, Point: PartialEq>>(adder: A) {
-        let (packed, len) = (A::pack(&Affine::default()), 2 * LANES + 1);
+        let packed = A::pack(&Affine::default());
+        let len = 2 * LANES + 1;
         let digit = |place: usize| match (place % len, place / len % 3) {
             (1, 0) | (2, 1) => Digit::default(),
             _ => Digit::new(1, true),

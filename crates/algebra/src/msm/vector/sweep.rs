@@ -29,7 +29,8 @@ pub(super) struct Sweep<S: Simd, const K: usize> {
 impl<S: Simd, const K: usize> Sweep<S, K> {
     #[inline(always)]
     pub(super) fn new(simd: S) -> Self {
-        let (inverse, reciprocal) = (S::ZERO, S::ZERO);
+        let inverse = S::ZERO;
+        let reciprocal = S::ZERO;
         let [slope, run, x, y] = [[S::ZERO; K]; 4];
         Self { simd, stride: 1, inverse, reciprocal, slope, run, x, y }
     }
@@ -53,7 +54,9 @@ impl<S: Simd, const K: usize> Sweep<S, K> {
     /// Sets x and y to the sum of step `i`. The caller may then overwrite that step.
     #[inline(always)]
     pub(super) fn add<const DOUBLES: bool>(&mut self, steps: &[Step<S::Lanes, K>], i: usize) {
-        let (simd, step, next) = (self.simd, &steps[i], i.wrapping_add_signed(self.stride));
+        let simd = self.simd;
+        let step = &steps[i];
+        let next = i.wrapping_add_signed(self.stride);
         set_square(simd, &mut self.x, &self.slope);
         self.set_reciprocal(steps, next);
         for (k, (x, run)) in self.x.iter_mut().zip(&mut self.run).enumerate() {

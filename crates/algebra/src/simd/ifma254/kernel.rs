@@ -53,7 +53,8 @@ const FOLDED: usize = 3;
 /// 2^-156, 2^-104 and 2^-52 modulo p. With these factors, each of the lowest columns moves to the
 /// weight of column [`FOLDED`].
 const fn folding_factors<F: Prime254>() -> [[u64; LIMBS]; FOLDED] {
-    let (p, inverse) = (multiple_of::<F>(1), negated_inverse(F::MODULUS[0]));
+    let p = multiple_of::<F>(1);
+    let inverse = negated_inverse(F::MODULUS[0]);
     let mut factors = [[0; LIMBS]; FOLDED];
     let mut power = [1u64, 0, 0, 0, 0];
     let mut column = FOLDED;

@@ -111,7 +111,8 @@ impl PreparedKey {
         let Some((key, lines)) = self.lines.as_ref().zip(Lines::of_each(&in_g2)) else {
             return false;
         };
-        let (mut total, mut signals) = (Fr::ZERO, vec![Fr::ZERO; self.ic.len() - 1]);
+        let mut total = Fr::ZERO;
+        let mut signals = vec![Fr::ZERO; self.ic.len() - 1];
         let mut pairs = Vec::new();
         let mut terms = Vec::new();
         for ((proof, own), lines) in claims.iter().zip(&lines) {

@@ -60,7 +60,8 @@ struct Mapping {
 
 impl Mapping {
     fn new(capacity: usize, guard: usize) -> Result<Self, Errno> {
-        let (all, flags) = (capacity + 2 * guard, MapFlags::PRIVATE | MapFlags::NORESERVE);
+        let all = capacity + 2 * guard;
+        let flags = MapFlags::PRIVATE | MapFlags::NORESERVE;
         // SAFETY: the system chooses addresses that nothing uses.
         let first = unsafe { mm::mmap_anonymous(null_mut(), all, ProtFlags::empty(), flags) }?;
         Ok(Self { first_guard: first.expose_provenance(), guard, capacity, len: 0, peak: 0 })

@@ -193,7 +193,8 @@ fn a_generator_is_compiled_after_some_runs_also_if_each_has_its_own_process() {
 #[test]
 #[ignore = "needs the generators that scripts/parts.sh downloads"]
 fn a_service_compiles_a_generator_for_its_seventeenth_witness_and_never_to_describe_it() {
-    let (wasm, limits) = (published("circuit2.wasm"), Limits::default());
+    let wasm = published("circuit2.wasm");
+    let limits = Limits::default();
     let expected = Generator::compile(&wasm, limits).unwrap().witness_of(INPUTS, None, None);
     let folder = tempfile::tempdir().unwrap();
     let cache = Arc::new(CodeCache::open(&folder.path().join("cache"), u64::MAX, [1; 32]).unwrap());
