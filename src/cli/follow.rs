@@ -144,7 +144,8 @@ fn describe(task: ExplainResponse) -> String {
     }
     lines.extend(task.waiting_for.map(|reason| format!("{:12} {}", "waits for", reason.detail)));
     for (ms, what) in [(task.starts_in_ms, "starts in"), (task.ends_in_ms, "ends in")] {
-        let rounded = ms.map(|ms| Duration::from_millis(ms.div_ceil(100).saturating_mul(100)));
+        let tenths = ms.map(|ms| ms.div_ceil(100).max(1));
+        let rounded = tenths.map(|tenths| Duration::from_millis(tenths.saturating_mul(100)));
         lines.extend(rounded.map(|time| format!("{what:12} about {time:?}")));
     }
     printable_lines(&lines)
@@ -177,7 +178,7 @@ mod tests {
 
     #[test]
     fn an_explanation_is_a_timeline_with_prospects() {
-        let task = json!({
+        let mut task = json!({
             "task_id": "t", "status": "pending", "circuit": "c", "submitted_at": "10:00",
             "attempts": [{"attempt": 1, "worker_id": "w", "granted_at": "10:01", "ended_at": "10:02",
                           "outcome": "failed", "cause": "prover_error", "message": "no memory"}],
@@ -188,5 +189,7 @@ mod tests {
                         10:02  attempt 1: failed prover_error no memory\n\
                         waits for    its turn\nstarts in    about 1.5s";
         assert_eq!(describe(decode(&task).unwrap()), expected);
+        task["starts_in_ms"] = json!(0);
+        assert_eq!(describe(decode(&task).unwrap()), expected.replace("1.5s", "100ms"));
     }
 }
