@@ -13,7 +13,7 @@ use zkpnet_actors::worker::prover_pool::ProofMaker;
 use zkpnet_actors::worker::prover_pool::{Groth16Prover, Prove};
 use zkpnet_ledger::{
     AttemptEnd, CircuitId, Command, Digest, FailureCause, FailureKind, FailureReason, FileRef,
-    TaskId, TaskState, TaskStatus, UserCircuit,
+    Ledger, TaskId, TaskState, TaskStatus, UserCircuit,
 };
 use zkpnet_proof::circom::verifier_of_key;
 use zkpnet_proof::{KeyOrigin, Stop, UserInput};
@@ -196,6 +196,9 @@ async fn a_circuit_that_fails_on_the_only_worker_is_paused_there_and_holds_up_no
         node.submit(years, &[], 9).await;
     }
     let healthy = node.rig.submit(1).await;
+    // Its key is made on demand. Without it the worker has one circuit, and is paused as a whole.
+    let both = |ledger: &Ledger| (ledger.circuits().count() == 2).then_some(());
+    node.rig.ledger_says("both circuits have keys", both).await;
     let mut failures = 0;
     let assignment = loop {
         let assignment = only.assignment().await;
