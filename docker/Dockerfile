@@ -7,7 +7,7 @@
 #
 # Both the classic builder and BuildKit work. The base images are arguments, so that images from a
 # mirror or your own images can replace them. docker/ci/ does this where no registry can be reached.
-ARG RUST_IMAGE=rust:1.95-slim-bookworm
+ARG RUST_IMAGE=rust:1.100-slim-bookworm
 ARG BASE_IMAGE=debian:bookworm-slim
 
 # Everything except the binary. This stage comes first, so that `--target runtime` builds only this

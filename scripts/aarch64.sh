@@ -14,7 +14,6 @@ case "${1:-}/$#" in
     *) echo "usage: $0 [--crates [FILTER…] | --program]" >&2; exit 2 ;;
 esac
 target=aarch64-unknown-linux-gnu
-cache=${XDG_CACHE_HOME:-$HOME/.cache}/zkpnet
 folder=$(realpath -m "${CARGO_TARGET_DIR:-target}/aarch64")
 libraries=/usr/aarch64-linux-gnu
 # A common server core. qemu's default one emulates pointer authentication, which makes blst several
@@ -25,7 +24,6 @@ fail() { echo "aarch64: $*" >&2; exit 1; }
 
 install_packages() {
     local packages=()
-    command -v jq > /dev/null || packages+=(jq)
     command -v qemu-aarch64 > /dev/null || packages+=(qemu-user)
     command -v aarch64-linux-gnu-gcc > /dev/null || packages+=(gcc-aarch64-linux-gnu)
     [ -e "$libraries/include/stdio.h" ] || packages+=(libc6-dev-arm64-cross)
@@ -38,50 +36,12 @@ install_packages() {
     apt-get install -y -qq --no-install-recommends "${packages[@]}" > /dev/null
 }
 
-has_target() { [ -d "$("$1" --print target-libdir --target "$target" 2> /dev/null)" ]; }
-
-# Sets `older` to the folder of conda-forge's Rust, unless the usual Rust has the target or gets it.
-find_rust() {
-    local prefix=$cache/rust-aarch64
-    older=""
-    if has_target rustc; then return; fi
-    if ! has_target "$prefix/bin/rustc"; then
-        if rustup target add "$target" 2> /dev/null && has_target rustc; then return; fi
-        command -v micromamba > /dev/null || fail "missing: Rust's target $target, or micromamba"
-        micromamba create -y -q -p "$prefix" -c conda-forge rust=1.94.0 "rust-std-$target=1.94.0"
-    fi
-    older=$prefix
-    backport_wasmtime
-}
-
-# One line of wasmtime calls a method that Rust 1.94 lacks. Sets `backport` to a copy of its crate
-# with an equivalent cast. Only this build uses the copy.
-backport_wasmtime() {
-    local source cast='unsafe { \&mut *result.as_mut_ptr().cast::<[MaybeUninit<T>; N]>() }'
-    source=$(cargo metadata --format-version 1 --locked --filter-platform "$target" |
-        jq -r '.packages[] | select(.name == "wasmtime-internal-core").manifest_path | rtrimstr("/Cargo.toml")')
-    backport=$folder/${source##*/}
-    if [ -d "$backport" ]; then return; fi
-    mkdir -p "$backport.part"
-    cp -rT "$source" "$backport.part"
-    sed -i "s/slice: result.as_mut(),/slice: $cast,/" "$backport.part/src/array.rs"
-    mv "$backport.part" "$backport"
-}
-
 # cross COMMAND [ARGUMENT…]: runs cargo for aarch64.
 cross() (
     options=(--locked --target "$target" --target-dir "$folder" --config scripts/ci/aarch64.toml)
     # Makes the stable tools accept what is not stable, here and in ci/aarch64.toml.
     export RUSTC_BOOTSTRAP=1
     export CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_RUNNER=$emulator
-    if [ -n "$older" ]; then
-        PATH=$older/bin:$PATH
-        options+=(--ignore-rust-version --config "paths = ['$backport']")
-        # wasmtime uses these two features, which are stable from Rust 1.95 on.
-        export CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_RUSTFLAGS='-Zcrate-attr=feature(cfg_select)'
-        options+=(-Zprofile-rustflags)
-        options+=(--config 'profile.dev.package.wasmtime.rustflags = ["-Zcrate-attr=feature(atomic_try_update)"]')
-    fi
     cargo "$1" "${options[@]}" "${@:2}"
 )
 
@@ -106,7 +66,7 @@ test_crates() {
 }
 
 install_packages >&2
-find_rust >&2
+scripts/parts.sh --target "$target" || fail "missing: Rust's target $target"
 case ${1:-} in
     --crates) test_crates "${@:2}" ;;
     --program)

@@ -5,13 +5,12 @@
 #   scripts/parts.sh --check          only names what it cannot install here, and then fails
 #   scripts/parts.sh --bindings       installs only what scripts/ci/bindings.sh and scripts/wasm.sh need
 #   scripts/parts.sh --systems        installs only the packages that scripts/systems.sh needs
-#   scripts/parts.sh --cross          prints the folder of a Rust for other systems, if it can install one
-#   scripts/parts.sh --wasm32         prints the folder of a Rust with that target, if it finds or can install one
+#   scripts/parts.sh --target TARGET  installs only this target of Rust, and fails if it cannot
 #   scripts/parts.sh --sccache        prints the path of sccache, if it finds or can install one
 #   scripts/parts.sh --generators     downloads only some of circom's witness generators, and prints their folder
 #   scripts/parts.sh --environment    prints the variables with which the tests find the parts
 #
-# Debian's packages go to the system. The rest goes to ${XDG_CACHE_HOME:-~/.cache}/zkpnet.
+# Debian's packages go to the system, and Rust's targets to its toolchain. The rest goes to ${XDG_CACHE_HOME:-~/.cache}/zkpnet.
 # With ZKPNET_LONG set, it also installs what only the long tests use: QEMU, Kubernetes, Firefox and webpack.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -19,7 +18,7 @@ cd "$(dirname "$0")/.."
 cache="${XDG_CACHE_HOME:-$HOME/.cache}/zkpnet"
 node="$cache/node-22" seaweedfs="$cache/seaweedfs-4.18" python="$cache/python"
 helm="$cache/helm-4.2" kubernetes="$cache/kubernetes-1.34" prometheus="$cache/prometheus-2.34"
-generators="$cache/generators-2" cross="$cache/rust-cross-1.96" webpack="$cache/webpack"
+generators="$cache/generators-2" webpack="$cache/webpack"
 managers="$cache/package-managers" bun="$cache/bun-1.3" nextest="$cache/nextest-0.9" sccache="$cache/sccache-0.11"
 PATH="$nextest/bin:$node/bin:$kubernetes/bin:$helm/bin:$PATH:$seaweedfs/bin:$webpack/bin"
 
@@ -199,23 +198,8 @@ install_package_managers() {
         echo "skipped: Bun, which needs micromamba and a package for this processor"
 }
 
-# For targets that conda-forge lacks, cargo builds the standard library from its source.
-rust_for_other_systems() {
-    if [ ! -x "$cross/bin/rustc" ]; then
-        has micromamba || return 0
-        # The dependencies would add a C compiler, which the system already has.
-        micromamba create -y -q -p "$cross" -c conda-forge --no-deps rust{,-src}=1.96.0 \
-            rust-std-{"$(rustc --print host-tuple)",wasm32-unknown-unknown,aarch64-apple-darwin,x86_64-pc-windows-msvc}=1.96.0 >&2
-    fi
-    echo "$cross/bin"
-}
-
-rust_for_wasm32() {
-    if [ -d "$(rustc --print target-libdir --target wasm32-unknown-unknown 2> /dev/null)" ]; then
-        dirname "$(command -v rustc)"
-    else
-        rust_for_other_systems
-    fi
+install_target() {
+    [ -d "$(rustc --print target-libdir --target "$1" 2> /dev/null)" ] || timeout 10m rustup --quiet target add "$1" >&2
 }
 
 # The cache only saves time, so a machine that cannot install it goes without.
@@ -255,8 +239,7 @@ case "$*" in
         tools+=$'x86_64-w64-mingw32-gcc gcc-mingw-w64-x86-64-win32\n/usr/lib/python3*/ensurepip python3-venv'
         install_packages
         ;;
-    --cross) rust_for_other_systems ;;
-    --wasm32) rust_for_wasm32 ;;
+    "--target "?*) install_target "$2" ;;
     --sccache) find_sccache ;;
     --generators)
         download_generators
@@ -284,9 +267,13 @@ case "$*" in
         install_python
         install_package_managers
         download_generators
+        # Here, because tests run side by side, and rustup does not lock its files.
+        for target in wasm32-unknown-unknown aarch64-apple-darwin x86_64-pc-windows-msvc; do
+            install_target "$target" || echo "skipped: Rust's target $target, which needs rustup"
+        done
         if [ -n "${ZKPNET_LONG:-}" ] && ! has webpack && has apt-get; then unpack_webpack; fi
         start_docker
         docker/ci/images.sh
         ;;
-    *) echo "usage: $0 [--check | --bindings | --systems | --cross | --wasm32 | --sccache | --generators | --environment]" >&2; exit 2 ;;
+    *) echo "usage: $0 [--check | --bindings | --systems | --target TARGET | --sccache | --generators | --environment]" >&2; exit 2 ;;
 esac

@@ -109,7 +109,7 @@ if wants "${!tests[@]}"; then
     unless with_circom "circom on the PATH" command -v circom
     unless with_snarkjs "snarkjs on the PATH" command -v snarkjs
     unless with_solc "solc on the PATH" solc --version
-    unless with_micromamba "micromamba on the PATH" command -v micromamba
+    unless with_targets "Rust's targets for macOS and Windows" scripts/parts.sh --target x86_64-pc-windows-msvc
     unless with_release "--long, or a release's program in ZKPNET_RELEASED" test -n "${ZKPNET_RELEASED:-}"
     unless with_solar "--long, or the Solidity compiler in ZKPNET_SOLAR" test -n "${ZKPNET_SOLAR:-}"
     unless with_aarch64 "--long" test -n "$long"

@@ -36,16 +36,13 @@ omit_unwind_tables() {
     export AWS_LC_SYS_TARGET_CFLAGS=--include=$zig/no-unwind.h
 }
 
-rust=$(scripts/parts.sh --cross)
-if [ -z "$rust" ]; then
-    echo "skipped: the build for $target, which needs micromamba"
+if ! scripts/parts.sh --target "$target"; then
+    echo "skipped: the build for $target, which needs that target of Rust"
     exit 77
 fi
-PATH=$rust:$PATH
 # With the features of the whole workspace, builds of different packages share their dependencies.
 export RUSTC_BOOTSTRAP=1 CARGO_RESOLVER_FEATURE_UNIFICATION=workspace
 options=(--locked --target "$target" --target-dir "$folder" -Zfeature-unification)
-[ -d "$(rustc --print target-libdir --target "$target")" ] || options+=(-Zbuild-std)
 
 case "$command $target" in
     "check "* | "clippy "*)

@@ -3,8 +3,9 @@
 //! The library's generic code is compiled with its caller's settings. The service is not optimised
 //! in a development build, but this crate is.
 
-use chacha20poly1305::aead::{Aead as _, AeadInPlace as _, KeyInit as _, Payload};
+use chacha20poly1305::aead::{Aead as _, AeadInOut as _, KeyInit as _, Payload};
 use chacha20poly1305::{Error, XChaCha20Poly1305};
+use zeroize::ZeroizeOnDrop;
 
 pub const KEY_BYTES: usize = 32;
 pub const NONCE_BYTES: usize = 24;
@@ -16,6 +17,9 @@ pub type Tag = [u8; TAG_BYTES];
 /// A key, which is wiped when it is dropped. `aad` is always the associated data.
 #[derive(Clone)]
 pub struct Cipher(XChaCha20Poly1305);
+
+// The library wipes only with its feature `zeroize`. Without that, this does not compile.
+impl ZeroizeOnDrop for Cipher where XChaCha20Poly1305: ZeroizeOnDrop {}
 
 impl Cipher {
     #[must_use]
@@ -34,7 +38,7 @@ impl Cipher {
         aad: &[u8],
         msg: &mut [u8],
     ) -> Result<Tag, Error> {
-        self.0.encrypt_in_place_detached(nonce.into(), aad, msg).map(Tag::from)
+        self.0.encrypt_inout_detached(nonce.into(), aad, msg.into()).map(Tag::from)
     }
 
     pub fn decrypt_in_place(
@@ -44,6 +48,6 @@ impl Cipher {
         msg: &mut [u8],
         tag: &Tag,
     ) -> Result<(), Error> {
-        self.0.decrypt_in_place_detached(nonce.into(), aad, msg, tag.into())
+        self.0.decrypt_inout_detached(nonce.into(), aad, msg.into(), tag.into())
     }
 }

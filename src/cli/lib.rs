@@ -254,7 +254,6 @@ impl From<std::io::Error> for Failure {
 }
 
 /// Runs a command that does not start a node.
-#[must_use]
 pub fn run(command: ClientCommand) -> ExitCode {
     exit_code(match command {
         ClientCommand::Task(args) => task::run(args),

@@ -82,7 +82,7 @@ fn page(command: &clap::Command) -> io::Result<String> {
         describe_below(command, &mut page)?;
         page.write_all(b".SH \"SEE ALSO\"\n.BR zkpnet (1)\n")?;
     }
-    Ok(String::from_utf8_lossy(&page).into_owned())
+    Ok(String::from_utf8_lossy_owned(page))
 }
 
 /// Gives each command below this one a section, with its own sections as subsections.

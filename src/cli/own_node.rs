@@ -194,7 +194,7 @@ pub(super) fn role_of(file: &Path) -> Option<Role> {
 /// The host names and IP addresses among a certificate's alternative names.
 fn hosts_in(certificate: &CertificateDer<'_>) -> Vec<String> {
     let names = Certificate::from_der(certificate)
-        .and_then(|parsed| parsed.tbs_certificate.get::<SubjectAltName>());
+        .and_then(|parsed| parsed.tbs_certificate().get_extension::<SubjectAltName>());
     let Ok(Some((_, SubjectAltName(names)))) = names else { return Vec::new() };
     let host = |name: &GeneralName| match name {
         GeneralName::DnsName(name) => Some(name.as_str().to_owned()),

@@ -135,7 +135,6 @@ pub fn wants_a_person(error: &anyhow::Error) -> bool {
 
 /// Prints why a node did not start or had to stop, after its log, and returns the exit code. This
 /// waits only a limited time for standard error.
-#[must_use]
 pub fn fail(error: &anyhow::Error) -> ExitCode {
     let _flush = logging::FlushAtEnd;
     let (line, code) = zkpnet_cli::describe_failure(error, wants_a_person(error));

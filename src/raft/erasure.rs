@@ -108,8 +108,8 @@ impl Eraser {
         if !self.blocking(move |local, _| has_room(local, &directory, applied)).await? {
             return Err(ErasureError::NoRoom);
         }
-        snapshot_up_to(local, applied).await.then_some(()).ok_or(ErasureError::NoSnapshot)?;
-        purge_up_to(local, applied).await.then_some(()).ok_or(ErasureError::NoPurge)?;
+        snapshot_up_to(local, applied).await.ok_or(ErasureError::NoSnapshot)?;
+        purge_up_to(local, applied).await.ok_or(ErasureError::NoPurge)?;
         let rewrite = move |local: &LocalNode, stop: &AtomicBool| {
             local.stores.log.rewrite(stop)?;
             local.stores.ledger.erase(deletions, stop)

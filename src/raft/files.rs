@@ -9,8 +9,8 @@ use super::open_file::OpenFile;
 use super::types::StoreError;
 use parking_lot::{Mutex, RwLock};
 use redb::{
-    CompactionError, Database, DatabaseError, Durability, ReadOnlyDatabase, ReadTransaction,
-    ReadableDatabase as _, ReadableTableMetadata as _, WriteTransaction,
+    CompactionError, CompactionMode, Database, DatabaseError, Durability, ReadOnlyDatabase,
+    ReadTransaction, ReadableDatabase as _, ReadableTableMetadata as _, WriteTransaction,
 };
 use std::any::Any;
 use std::fmt;
@@ -192,10 +192,12 @@ impl DatabaseFile {
                     // A view is in use.
                     None => {}
                     Some(Opened::ForReading(_)) => return Err(self.closed()),
-                    Some(Opened::ForWriting(database)) => match database.compact() {
-                        Err(CompactionError::TransactionInProgress) => {}
-                        ended => return ended.map(|_| true).map_err(self.failed("compacting")),
-                    },
+                    Some(Opened::ForWriting(database)) => {
+                        match database.compact(CompactionMode::Balanced) {
+                            Err(CompactionError::TransactionInProgress) => {}
+                            ended => return ended.map(|_| true).map_err(self.failed("compacting")),
+                        }
+                    }
                 }
                 std::thread::sleep(Duration::from_millis(1));
             }

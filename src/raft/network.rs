@@ -198,6 +198,7 @@ impl PeerClient {
 impl Link {
     /// Sends entries, or continues to wait for the reply to entries in flight. openraft drops this
     /// future when its time limit expires. The entries stay in flight.
+    #[allow(clippy::result_large_err)] // The size is that of openraft's own error.
     async fn send(
         &mut self,
         request: AppendEntriesRequest<TypeConfig>,

@@ -39,7 +39,7 @@ struct Sample {
 impl OpenFile {
     pub(super) fn new(file: File, path: &Path) -> io::Result<Self> {
         let (inode, path) = (FileId::of(&file)?, path.to_owned());
-        let file = FileBackend::new(file).map_err(io::Error::other)?;
+        let file = FileBackend::new(file);
         Ok(Self(Arc::new(Inner { file, path, inode, samples: Mutex::default() })))
     }
 
@@ -47,7 +47,7 @@ impl OpenFile {
     pub(super) fn sample_beginning(&self) -> io::Result<()> {
         self.change(|[first, ..]| {
             *first = Sample { offset: 0, bytes: vec![0; SAMPLE_BYTES] };
-            self.0.file.read(0, &mut first.bytes)
+            Ok(self.0.file.read(0, &mut first.bytes)?)
         })
     }
 
@@ -70,7 +70,7 @@ impl OpenFile {
             let found = &mut [0; SAMPLE_BYTES][..bytes.len()];
             match self.0.file.read(*offset, found) {
                 Ok(()) => found != bytes.as_slice(),
-                Err(error) => error.kind() == ErrorKind::UnexpectedEof,
+                Err(error) => io::Error::from(error).kind() == ErrorKind::UnexpectedEof,
             }
         })
     }
@@ -86,7 +86,7 @@ impl OpenFile {
         } else {
             *earlier = std::mem::replace(latest, sample);
         }
-        self.0.file.write(offset, data)
+        Ok(self.0.file.write(offset, data)?)
     }
 
     /// A write into foreign content would damage it, and hide that it is foreign.
@@ -110,30 +110,30 @@ fn forget(samples: &mut [Sample], changed: Range<u64>) {
 }
 
 impl StorageBackend for OpenFile {
-    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
-        self.change(|samples| self.write_sampled(samples, offset, data))
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
+        Ok(self.change(|samples| self.write_sampled(samples, offset, data))?)
     }
 
-    fn set_len(&self, length: u64) -> io::Result<()> {
-        self.change(|samples| {
+    fn set_len(&self, length: u64) -> Result<(), BackendError> {
+        Ok(self.change(|samples| {
             forget(samples, length..u64::MAX);
-            self.0.file.set_len(length)
-        })
+            Ok(self.0.file.set_len(length)?)
+        })?)
     }
 
-    fn len(&self) -> io::Result<u64> {
+    fn len(&self) -> Result<u64, BackendError> {
         self.0.file.len()
     }
 
-    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
         self.0.file.read(offset, out)
     }
 
-    fn sync_data(&self) -> io::Result<()> {
+    fn sync_data(&self) -> Result<(), BackendError> {
         self.0.file.sync_data()
     }
 
-    fn close(&self) -> io::Result<()> {
+    fn close(&self) -> Result<(), BackendError> {
         self.0.file.close()
     }
 

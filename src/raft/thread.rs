@@ -320,6 +320,7 @@ impl RaftThread {
 
 /// Makes the only voter start an election at once. There is no other node that could answer or be
 /// disturbed.
+#[allow(clippy::result_large_err)] // The size is that of openraft's own error.
 async fn lead_alone(raft: &Raft, node: NodeId) -> Result<(), Fatal<NodeId>> {
     let voters = raft.with_raft_state(|state| {
         state.membership_state.effective().voter_ids().collect::<Vec<_>>()
@@ -330,6 +331,7 @@ async fn lead_alone(raft: &Raft, node: NodeId) -> Result<(), Fatal<NodeId>> {
 /// Drops log entries that contradict the installed snapshot. openraft does so before it installs a
 /// snapshot. But if a process ends after it has published a snapshot and before it has installed
 /// it, the next process installs it when it opens the files.
+#[allow(clippy::result_large_err)] // The size is that of openraft's own error.
 async fn drop_what_contradicts(
     log: &mut LogStore,
     applied: Option<LogId>,

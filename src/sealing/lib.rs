@@ -469,7 +469,7 @@ mod tests {
         let id = task(1);
         let payload = Payload { msg: input, aad: id.0.as_bytes() };
         let cipher = XChaCha20Poly1305::new((&key).into());
-        [nonce.as_slice(), &cipher.encrypt(XNonce::from_slice(&nonce), payload).unwrap()].concat()
+        [nonce.as_slice(), &cipher.encrypt(&XNonce::from(nonce), payload).unwrap()].concat()
     }
 
     #[test]

@@ -18,8 +18,8 @@ mod checks {
     }
 
     #[test]
-    #[ignore = "needs micromamba"]
-    fn the_code_for_macos_and_windows_passes_clippy_with_micromamba() {
+    #[ignore = "needs Rust's targets for these systems"]
+    fn the_code_for_macos_and_windows_passes_clippy_with_targets() {
         passes("nice -n 19 scripts/systems.sh quick");
     }
 

@@ -81,7 +81,7 @@ impl Latencies {
 
 fn bucket(micros: u64) -> usize {
     let micros = micros.min(u64::from(u32::MAX));
-    let shift = (64 - micros.leading_zeros()).saturating_sub(EXACT_BITS);
+    let shift = micros.bit_width().saturating_sub(EXACT_BITS);
     // Below 2^32, so it fits into `usize`.
     shift as usize * STEPS + (micros >> shift) as usize
 }

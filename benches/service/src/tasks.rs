@@ -131,7 +131,7 @@ fn statements(args: &TasksArgs) -> anyhow::Result<Statements> {
 async fn client(shared: Arc<Shared>) -> Counted {
     let mut counted = Counted::new();
     let take = |left: u32| left.checked_sub(1);
-    while shared.left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, take).is_ok() {
+    while shared.left.try_update(Ordering::Relaxed, Ordering::Relaxed, take).is_ok() {
         let began = Instant::now();
         match one_task(&shared.load, began).await {
             Ok(proving) => counted.record(began.elapsed(), proving),

@@ -68,7 +68,7 @@ impl Instructions {
                 Ok(())
             };
             let Some(name) = kernel_name() else { return unchecked() };
-            let check = || passes(instructions).then_some(()).ok_or(name);
+            let check = || passes(instructions).ok_or(name);
             // WebAssembly has no pool, and computes on the calling thread.
             if cfg!(target_arch = "wasm32") {
                 return check();

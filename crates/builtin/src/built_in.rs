@@ -342,7 +342,7 @@ fn position([index, depth, path]: [&[[u8; 32]]; 3]) -> Result<(u64, Vec<Bytes32>
 
 fn leaf(halves: &[[u8; 32]]) -> Result<Bytes32, BuiltInError> {
     let mut leaf = [0; 32];
-    for (half, bytes) in halves.iter().zip(leaf.chunks_exact_mut(16)) {
+    for (half, bytes) in halves.iter().zip(leaf.as_chunks_mut::<16>().0) {
         let half = big_endian(half);
         let (high, low) = half.as_bytes().split_at(16);
         if high.iter().any(|byte| *byte != 0) {

@@ -95,7 +95,7 @@ fn split(text: &str) -> Result<(&[u8], u8, bool), Wrong> {
 
 /// As [`read_text`], for a value without quotes. Integers are exact, whatever their size.
 fn read_bare(json: &str, number: &mut [u8; 32]) -> Result<bool, Wrong> {
-    let magnitude = json.strip_prefix('-').unwrap_or(json);
+    let magnitude = json.trim_prefix('-');
     if !magnitude.starts_with(|letter: char| letter.is_ascii_digit()) {
         return Err(Wrong::NotAnInteger);
     }

@@ -25,7 +25,7 @@ impl Signal {
 
     /// The name by which a witness generator knows these values.
     pub(crate) fn input_name(&self) -> &str {
-        self.name.strip_suffix(FIELDS).unwrap_or(&self.name)
+        self.name.trim_suffix(FIELDS)
     }
 
     /// Whether this stands for the last private inputs, whose names are left out.

@@ -230,7 +230,7 @@ fn write(value: &impl Serialize) -> String {
     let format = serde_json::ser::PrettyFormatter::with_indent(b" ");
     // Strings and numbers in memory can always be written.
     let _ = value.serialize(&mut serde_json::Serializer::with_formatter(&mut json, format));
-    String::from_utf8_lossy(&json).into_owned()
+    String::from_utf8_lossy_owned(json)
 }
 
 fn decimal(coordinate: &Coordinate) -> String {

@@ -119,7 +119,7 @@ pub(crate) fn head_of(path: &Path, bytes_max: u64) -> io::Result<Zeroizing<Vec<u
 /// The items of a flat JSON list of decimal numbers, whose end may be missing.
 fn numbers_of(text: &str) -> Option<impl Iterator<Item = &str>> {
     let items = text.strip_prefix('[')?;
-    let items = items.strip_suffix(']').unwrap_or(items).split(',');
+    let items = items.trim_suffix(']').split(',');
     let items = items.map(|item| item.trim().trim_matches('"'));
     items.clone().all(|item| item.bytes().all(|byte| byte.is_ascii_digit())).then_some(items)
 }

@@ -79,7 +79,7 @@ fn check_folder(path: &Path) -> anyhow::Result<()> {
     ensure!(folder.is_none_or(Path::is_dir), "cannot write {}: no such folder", path.display());
     // Without this, `a.zkey/` would pass for a new file, and then replace `a.zkey`.
     let bytes = path.as_os_str().as_encoded_bytes();
-    let last = bytes.strip_suffix(b".").unwrap_or(bytes).last();
+    let last = bytes.trim_suffix(b".").last();
     let is_folder = path.is_dir() || last.is_some_and(|it| is_separator(char::from(*it)));
     ensure!(!is_folder, "cannot write {}: it is a folder", path.display());
     Ok(())

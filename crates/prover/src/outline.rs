@@ -166,9 +166,9 @@ fn calls_in(body: &[u8]) -> wasmparser::Result<Vec<(u32, Range<usize>)>> {
     let mut operators = FunctionBody::new(BinaryReader::new(body, 0)).get_operators_reader()?;
     let mut calls = Vec::new();
     while !operators.eof() {
-        let start = operators.original_position();
+        let start = operators.original_position() as usize;
         if let Operator::Call { function_index } = operators.read()? {
-            calls.push((function_index, start..operators.original_position()));
+            calls.push((function_index, start..operators.original_position() as usize));
         }
     }
     Ok(calls)

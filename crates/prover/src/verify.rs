@@ -74,7 +74,7 @@ impl VerifyingKey {
     pub fn verify(&self, public_json: &str, proof_json: &str) -> Result<(), VerifyError> {
         let signals = read_signals(public_json, self.0.curve())?;
         let holds = self.0.verify(&read_proof(proof_json, self.0.curve())?, &signals)?;
-        holds.then_some(()).ok_or(VerifyError::DoesNotHold)
+        holds.ok_or(VerifyError::DoesNotHold)
     }
 
     #[doc(hidden)]

@@ -433,7 +433,7 @@ impl WitnessGenerator {
             let reason = format!("is for {own}, and the {} for {}", sizes.source, sizes.curve);
             return Err(LoadError::new("wasm", reason));
         }
-        self.is_for(sizes, r1cs)?.then_some(()).ok_or_else(|| sizes.refuse_generator())
+        self.is_for(sizes, r1cs)?.ok_or_else(|| sizes.refuse_generator())
     }
 
     fn is_for(&self, sizes: Sizes, r1cs: Option<(R1csHeader, &Source)>) -> Result<bool, LoadError> {

@@ -52,7 +52,7 @@ pub fn create_private_folders(path: &Path) -> io::Result<()> {
     let missing = path.ancestors().take_while(|it| !it.as_os_str().is_empty() && !it.is_dir());
     missing.collect::<Vec<_>>().into_iter().rev().try_for_each(|folder| {
         // Another process may be faster.
-        create_private_folder(folder).or_else(|error| folder.is_dir().then_some(()).ok_or(error))
+        create_private_folder(folder).or_else(|error| folder.is_dir().ok_or(error))
     })
 }
 

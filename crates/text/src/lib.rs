@@ -73,7 +73,7 @@ pub fn view(bytes: &[u8]) -> Result<Text<'_>, TextError> {
 /// For a string from a library's caller. Rust and Node.js keep the mark when they read a file.
 #[must_use]
 pub fn without_mark(text: &str) -> &str {
-    text.strip_prefix('\u{feff}').unwrap_or(text)
+    text.trim_prefix('\u{feff}')
 }
 
 pub(crate) fn from_utf8(bytes: &[u8]) -> Result<Text<'_>, TextError> {

@@ -1,6 +1,7 @@
 //! Ends the runs whose witness is no longer needed.
 
 use std::cell::RefCell;
+use std::mem::DropGuard;
 use std::sync::Arc;
 
 use crate::GeneratorError;
@@ -15,13 +16,8 @@ pub fn stoppable<T>(
     is_stopped: impl Fn() -> bool + Send + Sync + 'static,
     work: impl FnOnce() -> T,
 ) -> T {
-    struct Restore(Signal);
-    impl Drop for Restore {
-        fn drop(&mut self) {
-            CURRENT.set(std::mem::take(&mut self.0));
-        }
-    }
-    let _restore = Restore(CURRENT.replace(Signal(Some(Arc::new(is_stopped)))));
+    let outer = CURRENT.replace(Signal(Some(Arc::new(is_stopped))));
+    let _restore = DropGuard::new(outer, |outer| CURRENT.set(outer));
     work()
 }
 

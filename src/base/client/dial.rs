@@ -84,7 +84,7 @@ impl ReadBudget {
 
     fn spend(&self, bytes: usize) -> io::Result<()> {
         let rest = |left: usize| left.checked_sub(bytes);
-        let spent = self.0.fetch_update(Ordering::Relaxed, Ordering::Relaxed, rest);
+        let spent = self.0.try_update(Ordering::Relaxed, Ordering::Relaxed, rest);
         spent.map(drop).map_err(|_| io::Error::other("the answer is too long"))
     }
 }

@@ -152,7 +152,7 @@ impl Metric {
     /// The unit, taken from the end of the name.
     #[must_use]
     pub fn unit(&self) -> &'static str {
-        let name = self.name.strip_suffix("_total").unwrap_or(self.name);
+        let name = self.name.trim_suffix("_total");
         match name.rsplit('_').next() {
             Some("seconds") => "seconds",
             Some("bytes") => "bytes",

@@ -61,9 +61,9 @@ impl Flaws {
             // rustls is the judge of the encoding.
             return Self { period: [Duration::ZERO, Duration::MAX], lasting: Vec::new() };
         };
-        let validity = parsed.tbs_certificate.validity;
+        let validity = parsed.tbs_certificate().validity();
         let period = [validity.not_before, validity.not_after].map(|at| at.to_unix_duration());
-        let usages = parsed.tbs_certificate.get::<ExtendedKeyUsage>().ok().flatten();
+        let usages = parsed.tbs_certificate().get_extension::<ExtendedKeyUsage>().ok().flatten();
         let allows = |usage| usages.as_ref().is_none_or(|(_, all)| all.0.contains(&usage));
         let role = role_of(chain);
         let mut checks = match purpose {

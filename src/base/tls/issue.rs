@@ -95,15 +95,18 @@ impl DevelopmentCertificates {
         let key = KeyPair::from_pem(&authority.key)?;
         let certificate = CertificateDer::from_pem_slice(authority.certificate.as_bytes())
             .map_err(|_| rcgen::Error::CouldNotParseCertificate)?;
-        let certificate = Certificate::from_der(&certificate).map_err(unreadable)?.tbs_certificate;
-        let public_key = &certificate.subject_public_key_info.subject_public_key;
+        let certificate = Certificate::from_der(&certificate).map_err(unreadable)?;
+        let certificate = certificate.tbs_certificate();
+        let public_key = &certificate.subject_public_key_info().subject_public_key;
         if public_key.raw_bytes() != key.public_key_raw() {
             return Err(IssueError::OtherKey);
         }
         let mut params = CertificateParams::default();
-        params.distinguished_name = same_name(&certificate.subject)?;
-        if let Some((_, id)) = certificate.get::<SubjectKeyIdentifier>().map_err(unreadable)? {
-            params.key_identifier_method = KeyIdMethod::PreSpecified(id.0.into_bytes());
+        params.distinguished_name = same_name(certificate.subject())?;
+        if let Some((_, id)) =
+            certificate.get_extension::<SubjectKeyIdentifier>().map_err(unreadable)?
+        {
+            params.key_identifier_method = KeyIdMethod::PreSpecified(id.0.into_bytes().into());
         }
         Ok(Self { authority, issuer: Issuer::new(params, key) })
     }
@@ -163,7 +166,7 @@ fn host_name(host: &str) -> Result<SanType, IssueError> {
     }
     let refused = || IssueError::Host(host.to_owned());
     // Applies the same rules as rustls, so that it accepts every certificate that is issued here.
-    let pattern = host.strip_prefix("*.").unwrap_or(host);
+    let pattern = host.trim_prefix("*.");
     rustls::pki_types::DnsName::try_from(pattern).map_err(|_| refused())?;
     Ok(SanType::DnsName(host.to_owned().try_into().map_err(|_| refused())?))
 }
@@ -177,9 +180,9 @@ fn unreadable(_: x509_cert::der::Error) -> rcgen::Error {
 fn same_name(subject: &Name) -> Result<DistinguishedName, rcgen::Error> {
     let refused = || rcgen::Error::CouldNotParseCertificate;
     let mut name = DistinguishedName::new();
-    for part in &subject.0 {
+    for part in subject.iter_rdn() {
         // rcgen writes one attribute in each part.
-        let [attribute] = part.0.as_slice() else { return Err(refused()) };
+        let [attribute] = part.as_ref().as_slice() else { return Err(refused()) };
         let bytes = attribute.value.value();
         let text = || std::str::from_utf8(bytes).map_err(|_| refused());
         let value = match attribute.value.tag() {

@@ -241,7 +241,7 @@ pub fn follow_authorities(path: &Path) -> Result<Authorities, TlsError> {
 /// will not accept it either.
 fn ends_at(certificate: &CertificateDer<'_>) -> i64 {
     Certificate::from_der(certificate).map_or(0, |read| {
-        let end = read.tbs_certificate.validity.not_after.to_unix_duration();
+        let end = read.tbs_certificate().validity().not_after.to_unix_duration();
         i64::try_from(end.as_secs()).unwrap_or(i64::MAX)
     })
 }

@@ -83,7 +83,8 @@ pub fn role_of(chain: &[CertificateDer<'_>]) -> Result<CertRole, RoleError> {
     let first = chain.first().ok_or(RoleError::NoCertificate)?;
     let unreadable = |error: x509_cert::der::Error| RoleError::Unreadable(error.to_string());
     let certificate = Certificate::from_der(first).map_err(unreadable)?;
-    let names = certificate.tbs_certificate.get::<SubjectAltName>().map_err(unreadable)?;
+    let names =
+        certificate.tbs_certificate().get_extension::<SubjectAltName>().map_err(unreadable)?;
     let uris: Vec<&str> = names
         .iter()
         .flat_map(|(_, names)| &names.0)

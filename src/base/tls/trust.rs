@@ -53,7 +53,7 @@ impl ServerCheck {
         if self.authorities.is_some() || ParsedCertificate::try_from(shown).is_ok() {
             return None;
         }
-        Some(Certificate::from_der(shown).ok()?.tbs_certificate.subject_public_key_info)
+        Some(Certificate::from_der(shown).ok()?.tbs_certificate().subject_public_key_info().clone())
     }
 }
 
@@ -70,7 +70,7 @@ fn is_among(authorities: &RootCertStore, shown: &CertificateDer<'_>) -> bool {
 fn check_time(certificate: &CertificateDer<'_>, now: UnixTime) -> Result<(), rustls::Error> {
     let parsed = Certificate::from_der(certificate)
         .map_err(|_| rustls::Error::InvalidCertificate(CertificateError::BadEncoding))?;
-    let validity = parsed.tbs_certificate.validity;
+    let validity = parsed.tbs_certificate().validity();
     if now.as_secs() < validity.not_before.to_unix_duration().as_secs() {
         return Err(CertificateError::NotValidYet.into());
     }

@@ -73,7 +73,7 @@ impl Host {
             }
             return Ok(Self(address.to_string()));
         }
-        let name = text.strip_suffix('.').unwrap_or(text);
+        let name = text.trim_suffix('.');
         if name.ends_with('.') || rustls::pki_types::DnsName::try_from(name).is_err() {
             return Err("expected a host name or an IP address, without a user or port".to_owned());
         }

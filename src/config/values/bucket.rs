@@ -43,7 +43,7 @@ impl Value for BucketUrl {
             !matches!(part, "" | "." | "..")
                 && part.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-_=".contains(&byte))
         };
-        let path = text.strip_prefix("s3://").map(|path| path.strip_suffix('/').unwrap_or(path));
+        let path = text.strip_prefix("s3://").map(|path| path.trim_suffix('/'));
         let path = path.filter(|path| path.len() <= BYTES_MAX && path.split('/').all(is_plain));
         let path = path.ok_or_else(|| expected::<Self>(text))?;
         let (bucket, prefix) = path.split_once('/').unwrap_or((path, ""));

@@ -75,7 +75,7 @@ fn is_host_name(text: &str) -> bool {
             && !label.starts_with('-')
             && !label.ends_with('-')
     };
-    let name = text.strip_suffix('.').unwrap_or(text);
+    let name = text.trim_suffix('.');
     let numeric_end =
         name.rsplit('.').next().is_some_and(|last| last.bytes().all(|byte| byte.is_ascii_digit()));
     name.len() <= HOST_CHARS_MAX && name.split('.').all(label) && !numeric_end
@@ -278,7 +278,7 @@ impl Value for WebOrigin {
         // Browsers send lower case, and omit the usual port.
         let lower = text.to_ascii_lowercase();
         let port = if lower.starts_with("https:") { ":443" } else { ":80" };
-        let origin = lower.strip_suffix(port).unwrap_or(&lower);
+        let origin = lower.trim_suffix(port);
         let has_path = || origin.split_once("://").is_none_or(|(_, rest)| rest.contains('/'));
         if origin != "*" && (HttpUrl::from_text(origin).is_err() || has_path()) {
             return Err(format!("{} (without a path)", expected::<Self>(text)));

@@ -98,7 +98,7 @@ fn decode_events(names: Option<Vec<String>>) -> Result<Vec<TaskStatus>, FieldErr
     let mut events = Vec::new();
     for name in &names {
         // Messages name their type in this form.
-        let name = name.strip_prefix("task.").unwrap_or(name);
+        let name = name.trim_prefix("task.");
         let event = EVENTS.into_iter().find(|event| event.as_str() == name).ok_or_else(wrong)?;
         if !events.contains(&event) {
             events.push(event);

@@ -375,7 +375,7 @@ fn public_key(der: &[u8]) -> Option<PublicKey> {
     let curve = curve.map(|curve| curve.to_string());
     match (algorithm.to_string().as_str(), curve.as_deref()) {
         ("1.2.840.113549.1.1.1", None) => {
-            let [n, e] = <[UintRef<'_>; 2]>::from_der(bytes).ok()?;
+            let [n, e] = Vec::<UintRef<'_>>::from_der(bytes).ok()?[..] else { return None };
             PublicKey::rsa(n.as_bytes(), e.as_bytes())
         }
         ("1.2.840.10045.2.1", Some("1.2.840.10045.3.1.7")) => PublicKey::p256(bytes),

@@ -75,7 +75,7 @@ impl HostNames {
 
 /// Normalises a host name: case and a dot at the end do not matter.
 fn normal(name: &str) -> String {
-    name.strip_suffix('.').unwrap_or(name).to_ascii_lowercase()
+    name.trim_suffix('.').to_ascii_lowercase()
 }
 
 /// Returns the host name of a `Host` or `Origin` header, without scheme and port. Empty if the

@@ -3,7 +3,7 @@
 
 use super::{BODIES, LedgerStore, META, RECORDS};
 use crate::files::{Rewrite, RewriteError, View, copy_failed, copy_table};
-use redb::{Durability, ReadTransaction, WriteTransaction};
+use redb::{Durability, ReadTransaction, ReadableTable as _, WriteTransaction};
 use std::collections::BTreeSet;
 use std::sync::atomic::AtomicBool;
 

@@ -190,8 +190,11 @@ impl Journal {
         Ok(Some(record.len()))
     }
 
-    fn failed(&self, doing: &'static str) -> impl FnOnce(io::Error) -> StoreError + use<'_> {
-        move |source| StoreError::File { file: self.path.clone(), doing, source }
+    fn failed<E: Into<io::Error>>(
+        &self,
+        doing: &'static str,
+    ) -> impl FnOnce(E) -> StoreError + use<'_, E> {
+        move |error| StoreError::File { file: self.path.clone(), doing, source: error.into() }
     }
 
     pub(super) fn damaged(&self, detail: &str) -> StoreError {

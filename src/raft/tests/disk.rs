@@ -9,7 +9,7 @@ use crate::types::ProcessId;
 use openraft::Vote;
 use openraft::storage::{RaftLogStorage as _, RaftLogStorageExt as _, RaftStateMachine as _};
 use redb::backends::FileBackend;
-use redb::{Database, StorageBackend};
+use redb::{BackendError, Database, StorageBackend};
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
@@ -33,25 +33,25 @@ impl FailingDisk {
 }
 
 impl StorageBackend for FailingDisk {
-    fn len(&self) -> io::Result<u64> {
+    fn len(&self) -> Result<u64, BackendError> {
         self.file.len()
     }
 
-    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
         self.file.read(offset, out)
     }
 
-    fn set_len(&self, len: u64) -> io::Result<()> {
+    fn set_len(&self, len: u64) -> Result<(), BackendError> {
         self.check()?;
         self.file.set_len(len)
     }
 
-    fn sync_data(&self) -> io::Result<()> {
+    fn sync_data(&self) -> Result<(), BackendError> {
         self.check()?;
         self.file.sync_data()
     }
 
-    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
         self.check()?;
         self.file.write(offset, data)
     }
@@ -60,7 +60,7 @@ impl StorageBackend for FailingDisk {
 fn failing(path: &Path) -> (FailingDisk, Arc<AtomicBool>) {
     let fails = Arc::new(AtomicBool::new(false));
     let options = std::fs::File::options().read(true).write(true).create_new(true).open(path);
-    let file = FileBackend::new(options.unwrap()).unwrap();
+    let file = FileBackend::new(options.unwrap());
     (FailingDisk { file, fails: fails.clone() }, fails)
 }
 

@@ -72,7 +72,7 @@ async fn a_compaction_excuses_it_only_for_a_while() {
     let (blocked, proposer) = (node.local().stores.ledger.block_writes().unwrap(), node.clone());
     // Applying blocks at the first entry that is due to be written to the file.
     let proposals = tokio::spawn(async move {
-        for number in 0.. {
+        for number in 0..=u64::MAX {
             let _ = proposer.propose(submit(number, 10)).await;
         }
     });

@@ -43,7 +43,7 @@ impl ProofMaker for Trap {
 
     fn held_keys(&self) -> BTreeSet<CircuitId> {
         let springs = |left: u32| left.checked_sub(1);
-        let sprung = self.panics.fetch_update(Ordering::SeqCst, Ordering::SeqCst, springs);
+        let sprung = self.panics.try_update(Ordering::SeqCst, Ordering::SeqCst, springs);
         assert!(sprung.is_err(), "as planned: the held keys");
         self.real.held_keys()
     }

@@ -14,7 +14,7 @@ fn send(address: &str, bytes: &[u8]) -> String {
     let _ = stream.shutdown(Shutdown::Write);
     let mut answer = Vec::new();
     let _ = stream.read_to_end(&mut answer);
-    String::from_utf8_lossy(&answer).into_owned()
+    String::from_utf8_lossy_owned(answer)
 }
 
 #[test]

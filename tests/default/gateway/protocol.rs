@@ -31,7 +31,7 @@ fn raw(gateway: &TestGateway, bytes: &[u8]) -> String {
     stream.shutdown(std::net::Shutdown::Write).unwrap();
     let mut text = Vec::new();
     let _ = stream.read_to_end(&mut text);
-    String::from_utf8_lossy(&text).into_owned()
+    String::from_utf8_lossy_owned(text)
 }
 
 #[test]

@@ -106,6 +106,7 @@ impl NetNode {
 }
 
 /// Sends a probe to an address, as a process that is not a member.
+#[allow(clippy::result_large_err)] // It returns once for each connection.
 pub(crate) async fn probe(options: TcpOptions, address: &str) -> Result<PeerReply, AddressError> {
     let transport = TcpTransport::bind(options).unwrap();
     transport.call_address(address, PeerRequest::Probe(Box::default()), PATIENCE).await

@@ -187,12 +187,14 @@ async fn require_checks_the_authority_if_it_has_one_as_psql_does() {
 /// A certificate of X.509 version 1 and its key, in PEM. rcgen makes only version 3. The signature
 /// is no longer right, which matters to none of the checks here.
 fn of_version_1() -> (String, String) {
-    use x509_cert::der::{Decode as _, Encode as _};
+    use x509_cert::der::{Any, Decode as _, Encode as _, Tagged as _};
     let key = KeyPair::generate().unwrap();
     let issued = params(ADDRESS).signed_by(&key, &Authority::new().issuer).unwrap();
-    let mut certificate = x509_cert::Certificate::from_der(issued.der()).unwrap();
-    certificate.tbs_certificate.version = x509_cert::Version::V1;
-    certificate.tbs_certificate.extensions = None;
+    let mut certificate = Vec::<Any>::from_der(issued.der()).unwrap();
+    let mut fields: Vec<Any> = certificate[0].decode_as().unwrap();
+    // Only the version and the extensions have such tags.
+    fields.retain(|field| !field.tag().is_context_specific());
+    certificate[0] = Any::encode_from(&fields).unwrap();
     let text = STANDARD.encode(certificate.to_der().unwrap());
     let lines: Vec<_> = text.as_bytes().chunks(64).map(String::from_utf8_lossy).collect();
     let lines = lines.join("\n");

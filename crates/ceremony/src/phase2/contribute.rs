@@ -1,7 +1,7 @@
 //! A contribution to the second phase: delta is multiplied by a secret, and the lists L and H are
 //! divided by it. `ceremony` checks the record that this writes.
 
-use std::io::Write;
+use std::io;
 
 use ark_ff::Field;
 use blake2::{Blake2b512, Digest};
@@ -41,7 +41,13 @@ pub(crate) fn contribute<E: Engine>(
     watch.progress.expect(by.secret.points() + divided);
 
     let mut input = history.clone().chain_update(to_zkey(&[vk.delta1]));
-    [Part::L, Part::H].into_iter().try_for_each(|part| copy(old, part, &mut input, watch))?;
+    for part in [Part::L, Part::H] {
+        let hash = |chunk: &[u8]| {
+            input.update(chunk);
+            Ok(())
+        };
+        copy(old, part, hash, watch)?;
+    }
     let mut derived = by.secret.derived(Input::Key(input.finalize().into()), watch)?;
     let secret: E::ScalarField = draw(&mut derived);
     let base1 = derived.point();
@@ -65,7 +71,7 @@ pub(crate) fn contribute<E: Engine>(
         ZkeyHeader { delta1: record.delta1, delta2: to_zkey(&[delta2]), ..old.header().clone() };
     let mut writer = ZkeyWriter::new(new, &header)?;
     for part in [Part::Ic, Part::Coefficients, Part::A, Part::B1, Part::B2] {
-        writer.try_part(part, |file| copy(old, part, *file, watch))?;
+        writer.try_part(part, |file| copy(old, part, |chunk| file.write_all(chunk), watch))?;
     }
     let inverse = integer(secret.inverse().unwrap_or_default());
     let batched = Batched::<E::Group1>::new(Instructions::Best, watch);
@@ -111,7 +117,7 @@ fn check_beacons(record: &SetupRecord, new: Option<&Beacon>) -> Result<(), StepE
 fn copy(
     old: &mut KeyFile<'_>,
     part: Part,
-    file: &mut dyn Write,
+    mut write: impl FnMut(&[u8]) -> io::Result<()>,
     watch: Watch<'_>,
 ) -> Result<(), StepError> {
     let (mut section, mut buffer) =
@@ -119,7 +125,7 @@ fn copy(
     while section.left() > 0 {
         let chunk = &mut buffer[..section.left().min(COPIED_BYTES as u64) as usize];
         section.fill(chunk).map_err(LoadError::File)?;
-        file.write_all(chunk)?;
+        write(chunk)?;
         watch.check()?;
     }
     Ok(())

@@ -193,7 +193,7 @@ pub(super) fn curve(name: &str) -> Result<Curve, &'static str> {
 }
 
 pub(super) fn beacon_value(text: &str) -> Result<Box<[u8]>, &'static str> {
-    let value = hex::decode(text.strip_prefix("0x").unwrap_or(text)).ok();
+    let value = hex::decode(text.trim_prefix("0x")).ok();
     let value = value.filter(|value| (1..=255).contains(&value.len()));
     value.map(Vec::into).ok_or("it must have an even number of hexadecimal digits, from 2 to 510")
 }

@@ -28,6 +28,11 @@ const GAP_MAX: usize = 256;
 /// The byte with which the type of a function begins.
 const FUNCTION_TYPE: u8 = 0x60;
 
+/// wasmparser counts in 64 bits. Every module here is in memory, so its offsets fit.
+pub(crate) const fn span(range: Range<u64>) -> Range<usize> {
+    range.start as usize..range.end as usize
+}
+
 /// The parts of a module that matter here. Custom sections do not.
 #[derive(Default)]
 pub(crate) struct Parts<'a> {
@@ -52,7 +57,7 @@ impl<'a> Parts<'a> {
         let mut parts = Parts { wasm, ..Parts::default() };
         for payload in Parser::new(0).parse_all(wasm) {
             let payload = payload?;
-            let section = payload.as_section();
+            let section = payload.as_section().map(|(id, range)| (id, span(range)));
             parts.sections.extend(section.filter(|(id, _)| *id != SectionId::Custom as u8));
             let functions_max = FUNCTIONS_ALWAYS + wasm.len() / FUNCTION_BYTES_MIN;
             if parts.sections.len() > SECTIONS_MAX || parts.bodies.len() > functions_max {
@@ -115,14 +120,14 @@ impl<'a> Parts<'a> {
         let mut bytes = Vec::new();
         for body in self.bodies.get(..COUNT as usize)? {
             let mut operators = body.get_operators_reader().ok()?;
-            bytes.extend(&self.wasm[body.range().start..operators.original_position()]);
+            bytes.extend(&self.wasm[span(body.range().start..operators.original_position())]);
             while !operators.eof() {
                 let start = operators.original_position();
                 match operators.read().ok()? {
                     Operator::Call { function_index } => {
                         bytes.extend(function_index.wrapping_sub(self.imports).to_le_bytes());
                     }
-                    _ => bytes.extend(&self.wasm[start..operators.original_position()]),
+                    _ => bytes.extend(&self.wasm[span(start..operators.original_position())]),
                 }
             }
         }

@@ -154,11 +154,7 @@ impl Peers {
         };
         let holds = |voter| {
             let reply = self.call(voter, hold.clone(), HOLD_LIMIT);
-            async move {
-                matches!(reply.await?, KeyReply::Held)
-                    .then_some(())
-                    .ok_or(TransferError::OtherReply.into())
-            }
+            async move { matches!(reply.await?, KeyReply::Held).ok_or(TransferError::OtherReply.into()) }
         };
         // Slower voters continue to fetch the blob by themselves.
         self.majority(holds).await.map_err(|Minority { holders, voters, last }| {

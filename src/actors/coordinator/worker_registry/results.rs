@@ -35,7 +35,7 @@ impl Handler<Ask<Report>> for WorkerRegistry {
             && !matches!(message.news, News::Started | News::Stopped)
         {
             scope = parts.raft.with_ledger(|ledger| failures::scope(ledger, message.task, &worker));
-            let result = Some(&scope).filter(|_| !matches!(message.news, News::GivenBack));
+            let result = (!matches!(message.news, News::GivenBack)).then_some(&scope);
             self.fleet.answered(&worker, (message.task, message.attempt), result);
         }
         let fleet = match message.news {

@@ -90,7 +90,7 @@ pub(super) fn read(secret: &Value, file: &str) -> anyhow::Result<String> {
     let bytes = secret["data"][file].as_str().and_then(|text| BASE64_STANDARD.decode(text).ok());
     let bytes =
         bytes.with_context(|| format!("the secret {} lacks {file}", secret["metadata"]["name"]))?;
-    Ok(String::from_utf8_lossy(&bytes).into_owned())
+    Ok(String::from_utf8_lossy_owned(bytes))
 }
 
 fn create<const N: usize>(

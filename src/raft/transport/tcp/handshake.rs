@@ -282,6 +282,7 @@ fn authenticate(credentials: &Credentials, proven: Proven) -> Result<(), Refusal
 }
 
 /// The acceptor's side. `validate` is called when the dialler has proved its credentials.
+#[allow(clippy::result_large_err)] // It returns once for each connection.
 pub(super) async fn accept<J: Future<Output = Result<(), Refusal>>>(
     stream: &mut Stream,
     credentials: &Credentials,

@@ -401,7 +401,7 @@ mod tests {
         tokio::spawn(async move {
             // A request whose caller has gone would not be sent.
             let mut callers = Vec::new();
-            for id in 1.. {
+            for id in 1..=u64::MAX {
                 let (next, caller) = request(id);
                 callers.push(caller);
                 sender.send(next).await.unwrap();

@@ -229,6 +229,7 @@ impl TcpTransport {
     /// # Errors
     /// When no node answers there, the two nodes do not belong together, or there is no reply
     /// within `time_limit`.
+    #[allow(clippy::result_large_err)] // It returns once for each connection.
     pub async fn call_address(
         &self,
         address: &str,

@@ -32,7 +32,7 @@ fn gathered(elements: [&Packed; 4]) -> Half {
 #[target_feature(enable = "avx2,fma")]
 pub(super) fn scattered(lanes: &Lanes) -> [Packed; 8] {
     let mut elements = [Packed::default(); 8];
-    for (half, elements) in lanes.iter().zip(elements.chunks_exact_mut(4)) {
+    for (half, elements) in lanes.iter().zip(elements.as_chunks_mut::<4>().0) {
         let [l0, l1, l2, l3, l4, l5, l6, l7] = *half;
         let (lower, upper) = (transposed([l0, l1, l2, l3]), transposed([l4, l5, l6, l7]));
         for (element, (lower, upper)) in elements.iter_mut().zip(lower.into_iter().zip(upper)) {

@@ -139,7 +139,7 @@ fn gathered(numbers: [&[u64; 4]; 4]) -> Half {
 #[cfg_attr(target_arch = "x86_64", target_feature(enable = "avx2,fma"))]
 pub(super) fn scattered(lanes: &Lanes) -> [[u64; 4]; 8] {
     let mut numbers = [[0; 4]; 8];
-    for (half, numbers) in lanes.iter().zip(numbers.chunks_exact_mut(4)) {
+    for (half, numbers) in lanes.iter().zip(numbers.as_chunks_mut::<4>().0) {
         for (number, words) in numbers.iter_mut().zip(Quad::transposed(words(half))) {
             *number = words.words();
         }

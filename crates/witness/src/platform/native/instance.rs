@@ -7,7 +7,7 @@ use wasmtime::{
     Trap, TypedFunc, UpdateDeadline,
 };
 
-use super::{Compiled, failed, is_system_error, memories, meter, pages};
+use super::{Compiled, failed, is_system_error, meter, pages};
 use crate::engine::{Export, Halt, Import, Instance, Runtime};
 use crate::stop::Signal;
 use crate::{GeneratorError, Limits};
@@ -76,7 +76,7 @@ pub(super) fn run(
             false => Err(Halt::out_of_time(store.data().limits.time).into()),
         }
     });
-    let instance = linker.instantiate(&mut store, module).map_err(memories::with_cause);
+    let instance = linker.instantiate(&mut store, module);
     let instance = instance.map_err(|error| halt(&error).into_error())?;
     let memory = instance.get_memory(&mut store, "memory").ok_or_else(|| {
         GeneratorError::NotCircom("it exports no memory with the name `memory`".into())

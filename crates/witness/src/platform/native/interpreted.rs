@@ -121,7 +121,7 @@ impl Module for Interpreted {
 
     fn admit_witness(&self) -> bool {
         let one_less = |left: u64| left.checked_sub(1);
-        self.witnesses_left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, one_less).is_ok()
+        self.witnesses_left.try_update(Ordering::Relaxed, Ordering::Relaxed, one_less).is_ok()
     }
 
     fn run(
@@ -139,7 +139,8 @@ impl Module for Interpreted {
         run_on_thread(&self.engine, runtime, deadline, log, |runtime, stop| {
             let pages = (len.saturating_add(GROWTH_MAX).min(limits.memory) / PAGE).min(1 << 16);
             let mut store = Store::new(&self.engine, ());
-            let memory = Memory::new(&mut store, MemoryType::new(pages as u32, None));
+            let memory =
+                MemoryType::new(pages as u32, None).and_then(|kind| Memory::new(&mut store, kind));
             let room = memory.map_err(|error| failed(&error))?.data_mut(&mut store);
             pages::prefer_huge(&mut room[..len]);
             let runs = (self.runs.load(Ordering::Relaxed) + 1).max(RUNS_MIN);

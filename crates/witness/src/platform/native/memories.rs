@@ -7,13 +7,12 @@
 // Needed to map memory, and to give it to wasmtime.
 #![allow(unsafe_code)]
 
-use std::cell::Cell;
 use std::ptr::{null_mut, with_exposed_provenance_mut};
 use std::sync::{Arc, Mutex};
 
 use rustix::io::Errno;
 use rustix::mm::{self, MapFlags, MprotectFlags, ProtFlags};
-use wasmtime::{Config, LinearMemory, MemoryCreator, MemoryType};
+use wasmtime::{Config, LinearMemory, MemoryCreator, MemoryRequest};
 
 use super::pages;
 
@@ -25,18 +24,8 @@ type Spares = Mutex<Vec<Mapping>>;
 
 static SPARES: Spares = Mutex::new(Vec::new());
 
-thread_local! {
-    /// Why this thread got no memory. wasmtime passes on only a text, which a module could imitate.
-    static FAILURE: Cell<Option<Errno>> = const { Cell::new(None) };
-}
-
 pub(super) fn supply(config: &mut Config) {
     config.with_host_memory(Arc::new(Supplier(&SPARES)));
-}
-
-/// The system's own error, if that is why this thread got no instance.
-pub(super) fn with_cause(error: wasmtime::Error) -> wasmtime::Error {
-    FAILURE.take().map_or(error, Into::into)
 }
 
 /// Fails if the process may not run generated code.
@@ -126,17 +115,9 @@ impl Supplier {
 // SAFETY: a memory has only zeros, the capacity that wasmtime asks for, and a guard on both sides.
 // Nothing else uses it until wasmtime drops it.
 unsafe impl MemoryCreator for Supplier {
-    fn new_memory(
-        &self,
-        _: MemoryType,
-        minimum: usize,
-        _maximum: Option<usize>,
-        reserved: Option<usize>,
-        guard: usize,
-    ) -> Result<Box<dyn LinearMemory>, String> {
-        let lent = self.lend(minimum, reserved.unwrap_or(minimum), guard);
-        let lent = lent.inspect_err(|error| FAILURE.set(Some(*error)));
-        Ok(Box::new(lent.map_err(|error| error.to_string())?))
+    fn new_memory(&self, request: &MemoryRequest<'_>) -> wasmtime::Result<Box<dyn LinearMemory>> {
+        let capacity = request.reserved_size_in_bytes();
+        Ok(Box::new(self.lend(request.minimum(), capacity, request.guard_size_in_bytes())?))
     }
 }
 

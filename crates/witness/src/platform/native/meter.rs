@@ -1,6 +1,7 @@
 //! The CPU time of runs. Each has a thread of its own, so the caller's clock does not show it.
 
 use std::cell::Cell;
+use std::mem::DropGuard;
 use std::time::Duration;
 
 use crate::Limits;
@@ -13,13 +14,9 @@ thread_local! {
 /// Calls `work`, whose runs may take at most `limit` each. Also returns the CPU time of this
 /// thread, of those runs, and of the compilations that it waits for.
 pub fn metered<T>(limit: Duration, work: impl FnOnce() -> T) -> (T, Duration) {
-    struct Restore(Option<(Duration, Duration)>);
-    impl Drop for Restore {
-        fn drop(&mut self) {
-            METER.set(self.0);
-        }
-    }
-    let (_restore, began) = (Restore(METER.replace(Some((limit, Duration::ZERO)))), cpu_time());
+    let outer = METER.replace(Some((limit, Duration::ZERO)));
+    let _restore = DropGuard::new(outer, |outer| METER.set(outer));
+    let began = cpu_time();
     let result = work();
     let runs = METER.get().map_or(Duration::ZERO, |(_, sum)| sum);
     (result, runs + cpu_time().saturating_sub(began))

@@ -29,10 +29,6 @@ use crate::{GeneratorError, Limits};
 mod memories {
     pub(super) const fn supply(_: &mut wasmtime::Config) {}
 
-    pub(super) const fn with_cause(error: wasmtime::Error) -> wasmtime::Error {
-        error
-    }
-
     pub(super) const fn try_executable() -> wasmtime::Result<()> {
         Ok(())
     }

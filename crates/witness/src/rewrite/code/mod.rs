@@ -6,7 +6,7 @@
 mod instruction;
 mod narrow;
 
-use wasm_encoder::{Function, InstructionSink, MemArg, ValType};
+use wasm_encoder::{Function, InstructionSink, MemArg, MemArgTarget, ValType};
 
 pub(super) use self::instruction::Instruction;
 use super::constants::Constants;
@@ -37,7 +37,7 @@ pub(super) enum Place {
 
 /// The access to an address and what follows it.
 pub(super) const fn after(offset: u64) -> MemArg {
-    MemArg { offset, align: 0, memory_index: 0 }
+    MemArg { offset, align: 0, target: MemArgTarget::Memory(0), ordering: None }
 }
 
 /// One function.

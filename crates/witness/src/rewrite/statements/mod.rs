@@ -80,7 +80,8 @@ impl<'a> Rewriter<'a> {
     ) -> Option<Vec<u8>> {
         let locals = locals(body).filter(|locals| parameters + locals <= LOCALS_MAX)?;
         let (mut operators, old) = (body.get_operators_reader().ok()?, body.as_bytes());
-        let position = |it: &OperatorsReader<'_>| it.original_position() - body.range().start;
+        let position =
+            |it: &OperatorsReader<'_>| (it.original_position() - body.range().start) as usize;
         let (start, frame) = (position(&operators), Frame::read(&mut operators));
         self.inlined_left[0] = INLINED_MAX[0];
         let mut writer = Writer::new(self, frame, parameters + locals);

@@ -11,6 +11,7 @@ use wasmparser::Operator;
 
 use super::*;
 use crate::engine::{self, Form};
+use crate::rewrite::parts::span;
 use crate::run::Runner;
 use crate::{Generator, GeneratorError, Limits};
 
@@ -134,7 +135,7 @@ pub(super) fn with_section(wasm: &[u8], new: &impl wasm_encoder::Section) -> Vec
     for (id, range) in Parser::new(0).parse_all(wasm).filter_map(|it| it.unwrap().as_section()) {
         match id == new.id() {
             true => module.section(new),
-            false => module.section(&RawSection { id, data: &wasm[range] }),
+            false => module.section(&RawSection { id, data: &wasm[span(range)] }),
         };
     }
     module.finish()
@@ -220,7 +221,8 @@ fn with_wrong_index(wasm: &[u8], chosen: usize, distance: i32) -> Vec<u8> {
         while is_template && !operators.eof() && seen <= chosen {
             seen += usize::from(operators.read().unwrap() == to_int);
             if seen > chosen {
-                let rest = bytes.split_off(operators.original_position() - body.range().start);
+                let rest =
+                    bytes.split_off((operators.original_position() - body.range().start) as usize);
                 InstructionSink::new(&mut bytes).i32_const(distance).i32_add();
                 bytes.extend(rest);
             }

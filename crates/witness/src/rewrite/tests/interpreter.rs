@@ -8,6 +8,7 @@ use wasm_encoder::{BlockType, InstructionSink};
 use super::circom::{published, with_section};
 use super::*;
 use crate::platform::interpreter::{Machine, PAGE, Script, machine, memory};
+use crate::rewrite::parts::span;
 use crate::{CodeCache, Generator, GeneratorError, Limits};
 
 const INPUTS: &str = r#"{"a": 3, "b": 11}"#;
@@ -150,9 +151,9 @@ fn with_prologue(write: impl FnOnce(&mut InstructionSink<'_>)) -> Vec<u8> {
     bodies.iter().for_each(|body| _ = code.raw(body.as_bytes()));
     let mut operators = main.get_operators_reader().unwrap();
     Frame::read(&mut operators).unwrap();
-    let mut bytes = wasm[main.range().start..operators.original_position()].to_vec();
+    let mut bytes = wasm[span(main.range().start..operators.original_position())].to_vec();
     write(&mut InstructionSink::new(&mut bytes));
-    bytes.extend(&wasm[operators.original_position()..main.range().end]);
+    bytes.extend(&wasm[span(operators.original_position()..main.range().end)]);
     with_section(&wasm, code.raw(&bytes))
 }
 

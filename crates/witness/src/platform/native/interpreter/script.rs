@@ -12,7 +12,7 @@ use super::steps::Step;
 use crate::abi::{Export, Import};
 use crate::rewrite;
 use crate::rewrite::constants::Constants;
-use crate::rewrite::parts::Parts;
+use crate::rewrite::parts::{Parts, span};
 use crate::rewrite::patterns::ELEMENT_BYTES;
 use crate::rewrite::roles::Roles;
 
@@ -82,7 +82,7 @@ impl Script {
             }
             Payload::FunctionSection(types) => {
                 for (index, body) in types.into_iter().zip(&parts.bodies) {
-                    let (type_index, body) = (index.ok()?, body.range());
+                    let (type_index, body) = (index.ok()?, span(body.range()));
                     self.functions.push(Function { type_index, body, steps: OnceLock::new() });
                 }
             }
@@ -105,7 +105,7 @@ impl Script {
             }
             Payload::DataSection(segments) => {
                 for (segment, (address, bytes)) in segments.into_iter().zip(&parts.data) {
-                    let (address, end) = (*address as usize, segment.ok()?.range.end);
+                    let (address, end) = (*address as usize, span(segment.ok()?.range).end);
                     self.memory_bytes.checked_sub(address)?.checked_sub(bytes.len())?;
                     self.data.push((address, end - bytes.len()..end));
                 }
