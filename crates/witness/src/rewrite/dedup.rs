@@ -7,8 +7,6 @@ use std::collections::BTreeMap;
 use wasm_encoder::{Function, InstructionSink};
 use wasmparser::{BinaryReader, FunctionBody, Operator};
 
-use super::parts::span;
-
 /// A smaller body compiles as fast as the call that would replace it.
 const BODY_BYTES_MIN: usize = 128;
 /// Fewer functions than this stay apart, because their constants make them faster.
@@ -104,12 +102,12 @@ fn changed(
 ) -> Option<Vec<u8>> {
     let mut operators =
         FunctionBody::new(BinaryReader::new(body, 0)).get_operators_reader().ok()?;
-    let mut new = body[span(0..operators.original_position())].to_vec();
+    let mut new = body[..operators.original_position() as usize].to_vec();
     while !operators.eof() {
         let (start, written) = (operators.original_position(), new.len());
         change(&operators.read().ok()?, InstructionSink::new(&mut new));
         if new.len() == written {
-            new.extend(&body[span(start..operators.original_position())]);
+            new.extend(&body[start as usize..operators.original_position() as usize]);
         }
     }
     Some(new)
