@@ -44,8 +44,8 @@ pub(super) fn load(
     code: &Code,
     cache: Option<Arc<CodeCache>>,
 ) -> Result<Box<dyn engine::Module>, GeneratorError> {
-    // Only our own field functions may use wide arithmetic: wasmtime 48 does not treat its defects
-    // as vulnerabilities. So the module is validated without it, before they are put in.
+    // Only our own field functions may use wide arithmetic, which is a new part of the sandbox that
+    // circom does not need. So the module is validated without it, before they are put in.
     let [strict, engine] = [false, true].map(|is_wide| {
         Engine::new(config().wasm_wide_arithmetic(is_wide))
             .map_err(|error| GeneratorError::System(brief(&error)))
