@@ -27,7 +27,7 @@ use std::ops::Range;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 // These are here only for their features. Cargo.toml says why.
-use {byteorder as _, lazy_static as _, rustc_hash as _};
+use {byteorder as _, digest as _, lazy_static as _, rustc_hash as _};
 
 /// The longest wait of any test, unless it sets its own limit. A test that reaches it has failed.
 pub const LIMIT: Duration = Duration::from_secs(180);
