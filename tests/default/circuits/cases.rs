@@ -11,6 +11,8 @@ const FULLY_OPTIMISED: [&str; 3] = ["nothing-left", "circom-2-0-1", "circom-2-0-
 fn compile(source: &Path, options: &[&str], to: &Path) -> PathBuf {
     std::fs::create_dir_all(to).unwrap();
     let mut circom = Command::new("circom");
+    // The curve of the keys. Since circom 2.3, it is not the default.
+    circom.arg("--prime=bn128");
     succeeded(circom.arg(source).arg("--wasm").args(options).arg("-o").arg(to));
     let name = source.file_stem().unwrap().to_str().unwrap();
     to.join(format!("{name}_js/{name}.wasm"))
