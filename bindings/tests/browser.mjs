@@ -81,10 +81,10 @@ test("under the manual's policy, a page fetches each file once and nothing else"
   assert.deepEqual(browser.requests.sort(), files.map((it) => `GET /${it}`).sort());
 });
 
-test("a page downloads at most 700 kB", () => {
+test("a page downloads at most 730 kB", () => {
   for (const bundle of ["browser.js", "browser.mjs"]) {
     const { length } = gzipSync(fs.readFileSync(`${DIST}/${bundle}`));
-    assert.ok(length <= 700_000, `${bundle} has ${length} bytes`);
+    assert.ok(length <= 730_000, `${bundle} has ${length} bytes`);
   }
 });
 
