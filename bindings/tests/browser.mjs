@@ -81,10 +81,10 @@ test("under the manual's policy, a page fetches each file once and nothing else"
   assert.deepEqual(browser.requests.sort(), files.map((it) => `GET /${it}`).sort());
 });
 
-test("a page downloads at most 730 kB", () => {
+test("a page downloads at most 700 kB", () => {
   for (const bundle of ["browser.js", "browser.mjs"]) {
     const { length } = gzipSync(fs.readFileSync(`${DIST}/${bundle}`));
-    assert.ok(length <= 730_000, `${bundle} has ${length} bytes`);
+    assert.ok(length <= 700_000, `${bundle} has ${length} bytes`);
   }
 });
 
@@ -168,6 +168,29 @@ test("a page exports the verification key, and verifies a proof of snarkjs", asy
     return [key, await snarkjs.groth16.verify(key, signals, proof), await snarkjs.groth16.verify(key, [1, 2, 3], proof)];
   }, zkey, json("public.json"), json("proof.json"));
   assert.deepEqual(results, [json("verification_key.json"), true, false]);
+});
+
+test("a page verifies a proof with many signals", async () => {
+  const order = 21888242871839275222246405745257275088548364400416034343698204186575808495617n;
+  const prime = 21888242871839275222246405745257275088696311157297823662689037894645226208583n;
+  const doubled = (point) => {
+    const [x, y, z] = point.map(BigInt);
+    const [s, m] = [4n * x * y * y, 3n * x * x];
+    const jacobian = [m * m - 2n * s, m * (3n * s - m * m) - 8n * y ** 4n, 2n * y * z];
+    return jacobian.map((number) => `${(number % prime + prime) % prime}`);
+  };
+  const [key, signals] = [json("verification_key.json"), json("public.json")];
+  // The second point of a pair is twice the first, so their signals cancel.
+  for (let pair = 1n; pair <= 100n; pair++) {
+    const signal = 7n ** (90n + pair) % order;
+    for (const part of [2n * signal % order, order - signal]) {
+      key.IC.push(doubled(key.IC.at(-1)));
+      signals.push(`${part}`);
+    }
+  }
+  key.nPublic = signals.length;
+  const verify = (given) => browser.run((...all) => snarkjs.groth16.verify(...all), key, given, json("proof.json"));
+  assert.deepEqual([await verify(signals), await verify([...signals.slice(0, -1), "1"])], [true, false]);
 });
 
 test("a key may be prepared, or have its sections in any order", async () => {

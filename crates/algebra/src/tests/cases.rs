@@ -42,18 +42,17 @@ pub(crate) fn config(usual_count: u32) -> Config {
 /// range. Carries fail there, and uniform numbers never get there.
 pub(crate) fn number<F: PrimeField>(rng: &mut ChaCha8Rng) -> F {
     let one = BigUint::from(1u8);
-    let element = |number: BigUint| F::from_le_bytes_mod_order(&number.to_bytes_le());
     let centre = match rng.next_u32() % 8 {
         0 => F::ZERO,
         1 => F::from(F::MODULUS_MINUS_ONE_DIV_TWO),
-        2 => element(one << (rng.next_u32() % F::MODULUS_BIT_SIZE)),
+        2 => F::from(one << (rng.next_u32() % F::MODULUS_BIT_SIZE)),
         3..6 => {
             let bits = pick(rng, &[51, 52, 64]);
             let full = u64::MAX >> (64 - bits);
             let ends = [0, 1, full / 2, full / 2 + 1, full, rng.next_u64() & full];
             let ends = [pick(rng, &ends), pick(rng, &ends)];
             let limbs = (0..8).fold(BigUint::ZERO, |high, _| (high << bits) + pick(rng, &ends));
-            element(limbs % (one << (F::MODULUS_BIT_SIZE - pick(rng, &[1, 2]))))
+            F::from(limbs % (one << (F::MODULUS_BIT_SIZE - pick(rng, &[1, 2]))))
         }
         _ => F::rand(rng),
     };

@@ -1,7 +1,7 @@
 //! The model computes what the kernels should, and it notices overflows.
 
 use ark_bn254::{Fq, Fr};
-use num_bigint::BigInt;
+use num_bigint::{BigInt, BigUint};
 
 use super::bound::{Bound, modulus};
 use super::integer::{Range, power};
@@ -33,8 +33,7 @@ fn assert_emulates<S: Kernel, F: ark_ff::PrimeField>() {
     let mut rng = cases::rng(1);
     for _ in 0..cases::count(8) {
         let [a, b] = [(); 2].map(|()| {
-            let number =
-                cases::number::<F>(&mut rng).into_bigint().to_string().parse::<BigInt>().unwrap();
+            let number = BigInt::from(Into::<BigUint>::into(cases::number::<F>(&mut rng)));
             if S::IS_SIGNED && number > &p / 2 { number - &p } else { number }
         });
         let found = Bound::after(&[exactly::<S>(&a), exactly::<S>(&b)], formula);

@@ -95,7 +95,8 @@ impl PreparedKey {
     /// its own point.
     fn prepare_inputs(&self, one: Fr, signals: &[Fr]) -> G1Projective {
         let scalars = std::iter::once(one).chain(signals.iter().copied());
-        if self.ic.len() > TABLES_MAX {
+        // Few circuits need the buckets, but every page would download them.
+        if self.ic.len() > TABLES_MAX && !cfg!(target_arch = "wasm32") {
             return G1Projective::msm_unchecked(&self.ic, &Vec::from_iter(scalars));
         }
         let points = self.ic.iter().map(|point| G1Projective::from(*point));

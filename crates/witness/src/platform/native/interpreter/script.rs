@@ -82,7 +82,8 @@ impl Script {
             }
             Payload::FunctionSection(types) => {
                 for (index, body) in types.into_iter().zip(&parts.bodies) {
-                    let (type_index, body) = (index.ok()?, span(body.range()));
+                    let type_index = index.ok()?;
+                    let body = span(body.range());
                     self.functions.push(Function { type_index, body, steps: OnceLock::new() });
                 }
             }
@@ -105,7 +106,8 @@ impl Script {
             }
             Payload::DataSection(segments) => {
                 for (segment, (address, bytes)) in segments.into_iter().zip(&parts.data) {
-                    let (address, end) = (*address as usize, span(segment.ok()?.range).end);
+                    let address = *address as usize;
+                    let end = span(segment.ok()?.range).end;
                     self.memory_bytes.checked_sub(address)?.checked_sub(bytes.len())?;
                     self.data.push((address, end - bytes.len()..end));
                 }
