@@ -173,11 +173,12 @@ test("a page exports the verification key, and verifies a proof of snarkjs", asy
 test("a page verifies a proof with many signals", async () => {
   const order = 21888242871839275222246405745257275088548364400416034343698204186575808495617n;
   const prime = 21888242871839275222246405745257275088696311157297823662689037894645226208583n;
+  const power = (base, to) => to ? power(base * base % prime, to / 2n) * base ** (to % 2n) % prime : 1n;
   const doubled = (point) => {
-    const [x, y, z] = point.map(BigInt);
-    const [s, m] = [4n * x * y * y, 3n * x * x];
-    const jacobian = [m * m - 2n * s, m * (3n * s - m * m) - 8n * y ** 4n, 2n * y * z];
-    return jacobian.map((number) => `${(number % prime + prime) % prime}`);
+    const [x, y] = point.map(BigInt);
+    const slope = 3n * x * x * power(2n * y, prime - 2n);
+    const affine = [slope * slope - 2n * x, slope * (3n * x - slope * slope) - y, 1n];
+    return affine.map((number) => `${(number % prime + prime) % prime}`);
   };
   const [key, signals] = [json("verification_key.json"), json("public.json")];
   // The second point of a pair is twice the first, so their signals cancel.
