@@ -68,7 +68,8 @@ mod unix {
     #[cfg(not(target_os = "linux"))]
     pub(crate) fn start_time(pid: u32) -> Option<String> {
         use sysinfo::{ProcessStatus, ProcessesToUpdate, System};
-        let (mut system, pid) = (System::new(), sysinfo::Pid::from_u32(pid));
+        let mut system = System::new().ok()?;
+        let pid = sysinfo::Pid::from_u32(pid);
         system.refresh_processes(ProcessesToUpdate::Some(&[pid]), true);
         let process = system.process(pid).filter(|it| it.status() != ProcessStatus::Zombie)?;
         // The time is 0 if the system refuses to tell it.

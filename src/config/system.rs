@@ -10,7 +10,7 @@ pub(crate) fn host_name() -> Option<String> {
 
 #[cfg(not(target_os = "linux"))]
 pub(crate) fn host_name() -> Option<String> {
-    sysinfo::System::host_name()
+    sysinfo::System::host_name().ok()
 }
 
 /// Fails if a worker cannot run this program.

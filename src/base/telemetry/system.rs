@@ -83,7 +83,7 @@ pub fn memory() -> Option<Memory> {
     return zkpnet_system::memory();
     #[cfg(not(target_os = "linux"))]
     {
-        let mut system = sysinfo::System::new();
+        let mut system = sysinfo::System::new().ok()?;
         system.refresh_memory_specifics(sysinfo::MemoryRefreshKind::nothing().with_ram());
         let size_bytes = system.total_memory();
         // On macOS, sysinfo counts the pages in active use as available.
