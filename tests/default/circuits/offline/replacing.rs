@@ -8,7 +8,7 @@ use std::path::Path;
 use std::process::Command;
 use zkpnet_test_support::Bounded as _;
 use zkpnet_test_support::system::{link_program, mode, set_mode};
-use zkpnet_test_support::{repository, said_with, succeeded};
+use zkpnet_test_support::{repository, said_with};
 
 #[test]
 fn an_output_replaces_no_file_of_another_kind() {
@@ -126,7 +126,7 @@ fn a_file_keeps_its_owner_and_a_mounted_one_gets_a_copy() {
     let run = |script: &str| {
         let mut mounted = Command::new("unshare");
         mounted.args(["--mount", "sh", "-ec", script]).arg(folder.command("").get_program());
-        succeeded(mounted.arg(host.path("file")).current_dir(folder.path("")));
+        zkpnet_test_support::succeeded(mounted.arg(host.path("file")).current_dir(folder.path("")));
     };
     // The second folder is like that of a container with a read-only image.
     for first in ["", r#"mount --bind -o ro . .; cd "$PWD";"#] {
