@@ -61,3 +61,16 @@ fn the_check_of_the_instructions_leaves_the_threads_to_their_setting() {
     let names = threads.filter_map(|it| fs::read_to_string(it.path().join("comm")).ok());
     assert_eq!(names.filter(|name| name == "keys-2\n").count(), 1);
 }
+
+/// The allocator must not forbid them, because the prover asks for them.
+#[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: /proc")]
+fn a_node_that_proves_may_have_huge_pages() {
+    let folder = tempfile::tempdir().unwrap();
+    let node = DevNode::start(folder.path(), &[]);
+    let setting = |process: u32| {
+        let status = fs::read_to_string(format!("/proc/{process}/status")).unwrap();
+        status.lines().find(|line| line.starts_with("THP_enabled:")).map(str::to_owned)
+    };
+    assert_eq!(setting(node.id()), setting(std::process::id()));
+}
