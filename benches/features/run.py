@@ -8,6 +8,7 @@ witness.wtns and prepared.zkey. Every circuit is proved. The other rows take a s
 or inputs that are generated with circom.
 
 The folder of peers has rapidsnark's `prover`, `verifier` and `librapidsnark.so`, and `snarkjs.min.js`.
+A circuit on BLS12-381 needs rapidsnark 0.1.0 or later.
 `circom` can be there, or on the PATH with `node`, `chromium` and GNU `time`. Beside each zkpnet are its
 `libzkpnet_c.so` and `examples/caller`. `bindings/node` and `clients` come from this checkout, unless
 they are beside the program too. A side that lacks something is reported as not measured.
