@@ -28,7 +28,7 @@ const CHECK_MS_MAX = 3_600_000;
  * @returns {Promise<import("./index.js").Circuit>}
  */
 export async function addCircuit(service, name, files, options) {
-  const { replace, allowTestKey, devKey, checkInputs, keepInputs } = options;
+  const { replace, allowTestKey, allowBn254Parts, devKey, checkInputs, keepInputs } = options;
   const unknown = Object.keys(files).find((kind) => !KINDS.includes(kind));
   if (unknown) throw new TypeError(`${unknown}: the kinds of files are ${KINDS.join(", ")}`);
   const isChoice = (checkInputs || keepInputs !== undefined) && Object.keys(files).length === 0;
@@ -47,6 +47,7 @@ export async function addCircuit(service, name, files, options) {
   // The release d6365a7f refuses `dev_key`, even if it is false.
   /** @type {Record<string, unknown>} */
   const body = { name, replace: replace || undefined, allow_test_key: allowTestKey || undefined };
+  body.allow_bn254_parts = allowBn254Parts || undefined;
   body.dev_key = devKey || undefined;
   body.check_inputs = checkInputs;
   body.keep_inputs = keepInputs;

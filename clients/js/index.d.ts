@@ -493,6 +493,8 @@ export interface AddOptions extends WaitOptions {
   replace?: boolean;
   /** Accepts a key without a contribution. Anyone can forge its proofs. */
   allowTestKey?: boolean;
+  /** Accepts parts of circomlib that compute wrong results on BLS12-381. */
+  allowBn254Parts?: boolean;
   /** Asks the service to make a development key, in place of `zkey`. */
   devKey?: boolean;
   /** Who computes the witnesses. Without files, only this changes. */

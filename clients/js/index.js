@@ -28,7 +28,7 @@ const RESENDS_MAX = 3;
 const isLost = (task) => task.error_code === "inputs_lost";
 const REPLAYED = "idempotent-replayed";
 const SUBMIT_OPTIONS = ["idempotencyKey", "onReplay", "signal"];
-const ADD_OPTIONS = ["replace", "allowTestKey", "devKey", "checkInputs", "keepInputs", "signal"];
+const ADD_OPTIONS = ["replace", "allowTestKey", "allowBn254Parts", "devKey", "checkInputs", "keepInputs", "signal"];
 const JOB_OPTIONS = ["status", "circuit", "signal"];
 const ENDED = ["completed", "failed", "cancelled"];
 /** How old a message to a webhook may be. Older ones may be copies that somebody sends again. */

@@ -193,6 +193,8 @@ pub struct AddCircuitRequest {
     pub replace: Option<bool>,
     /// Whether a key with which anyone can forge proofs is accepted. Its origin is then `dev`.
     pub allow_test_key: Option<bool>,
+    /// Whether parts of circomlib that compute wrong results on BLS12-381 are accepted.
+    pub allow_bn254_parts: Option<bool>,
     /// Whether the service makes a development key in place of `zkey`. Anyone who controls the
     /// machine that makes it can forge proofs. `zkpnet dev` needs this only to replace a better
     /// key.

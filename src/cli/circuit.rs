@@ -119,6 +119,9 @@ struct AddArgs {
     /// Accept a key with which anyone can forge proofs; its origin is then `dev`
     #[arg(long)]
     allow_test_key: bool,
+    /// Accept parts of circomlib that compute wrong results on BLS12-381
+    #[arg(long)]
+    allow_bn254_parts: bool,
     /// Who computes each witness before its task is accepted; for all tags; with --name and no
     /// files, only this changes
     #[arg(long, value_name = "WHO", value_parser = ["auto", "coordinator", "worker"])]
@@ -250,6 +253,7 @@ fn add_files(
         ptau: send(ptau)?,
         replace: args.replace.then_some(true),
         allow_test_key: args.allow_test_key.then_some(true),
+        allow_bn254_parts: args.allow_bn254_parts.then_some(true),
         dev_key: args.dev_key.then_some(true),
         inputs: (!args.inputs.is_empty()).then(|| inputs.collect()),
         check_inputs: args.check_inputs.clone(),

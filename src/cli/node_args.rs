@@ -38,6 +38,7 @@ impl LoadArgs {
             API_KEY_VARIABLE,
             CA_VARIABLE,
             zkpnet_prover::environment::ALLOW_TEST_KEY,
+            zkpnet_prover::environment::ALLOW_BN254_PARTS,
             zkpnet_prover::environment::STRICT_INPUTS,
             zkpnet_prover::environment::MERGE_EQUAL_VALUES,
             zkpnet_prover::environment::KEY_CACHE_MIB,

@@ -135,7 +135,7 @@ await assert.rejects(client.addCircuit("js", other), { code: "change_refused" })
 assert.equal((await client.addCircuit("js", other, { replace: true })).curve, "bls12-381");
 const testKey = { zkey: `${process.argv[2]}/bad/no_contribution_bn128.zkey` };
 await assert.rejects(client.addCircuit("test-js", testKey), /contribut/);
-const allowed = await client.addCircuit("test-js", testKey, { allowTestKey: true });
+const allowed = await client.addCircuit("test-js", testKey, { allowTestKey: true, allowBn254Parts: true });
 assert.equal(allowed.key_origin, "dev");
 await assert.rejects(client.verifyingKey("test-js", "evm"), { field: "dev_key" });
 assert.match(await client.verifyingKey("test-js", "evm", { devKey: true }), /pragma solidity/);

@@ -139,7 +139,9 @@ def circuits_are_added_replaced_and_removed(client: zkpnet.Client) -> None:
     test_key = FIXTURES / "bad/no_contribution_bn128.zkey"
     with pytest.raises(zkpnet.ApiError, match="contribut"):
         client.add_circuit("test-python", zkey=test_key)
-    added = client.add_circuit("test-python", zkey=test_key, allow_test_key=True)
+    added = client.add_circuit(
+        "test-python", zkey=test_key, allow_test_key=True, allow_bn254_parts=True
+    )
     assert added["key_origin"] == "dev"
     with pytest.raises(zkpnet.ApiError, match="dev_key"):
         client.verifying_key("test-python", "evm")

@@ -413,6 +413,7 @@ class AsyncClient:
         ptau: File | None = None,
         replace: bool = False,
         allow_test_key: bool = False,
+        allow_bn254_parts: bool = False,
         dev_key: bool = False,
         check_inputs: CheckInputs | None = None,
         keep_inputs: bool | None = None,
@@ -420,8 +421,9 @@ class AsyncClient:
         """Adds a circuit from its files, which are paths or bytes. It needs `zkey` or `r1cs`.
 
         `replace` moves an existing name to this circuit. `allow_test_key` accepts a key without a
-        contribution, whose proofs anyone can forge. `dev_key` asks the service to make a
-        development key, in place of `zkey`. A repeated call continues the uploads.
+        contribution, whose proofs anyone can forge. `allow_bn254_parts` accepts parts of circomlib
+        that compute wrong results on BLS12-381. `dev_key` asks the service to make a development
+        key, in place of `zkey`. A repeated call continues the uploads.
 
         `check_inputs` chooses who computes the witnesses, and `keep_inputs` whether tasks may keep
         their inputs. Without files, only these change.
@@ -431,6 +433,7 @@ class AsyncClient:
         options = {
             "replace": replace or None,
             "allow_test_key": allow_test_key or None,
+            "allow_bn254_parts": allow_bn254_parts or None,
             "dev_key": dev_key or None,
             "check_inputs": check_inputs or None,
             "keep_inputs": keep_inputs,

@@ -11,6 +11,7 @@
 
 mod arkworks;
 mod arkworks_head;
+mod bn254_parts;
 mod canonical;
 mod contribution;
 mod curve;
@@ -35,6 +36,7 @@ mod witness;
 mod zkey;
 
 pub use self::arkworks::{ArkworksKey, ArkworksTerm};
+pub use self::bn254_parts::{Bn254Part, Bn254Parts};
 pub use self::canonical::canonical_inputs;
 pub use self::contribution::Beacon;
 pub use self::curve::{Curve, UnknownCurve};

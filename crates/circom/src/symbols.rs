@@ -16,7 +16,7 @@ use zkpnet_text::TextError;
 
 use crate::foreign::{foreign_kind, is_not, read_head};
 use crate::summary::Summary;
-use crate::{Curve, FormatError, R1cs};
+use crate::{FormatError, R1cs};
 
 /// The longest line. It names every component that contains the signal.
 const LINE_MAX: u64 = 8 << 10;
@@ -91,17 +91,12 @@ impl Schema {
 pub struct Symbols {
     /// The inputs and outputs.
     pub schema: Schema,
-    /// A signal of a circomlib component that was made for BN254, although the circuit is for
-    /// another curve. Such a component has that field's constants, or assumes its 254 bits.
-    pub only_for_bn254: Option<String>,
 }
 
 /// The numbers of a circuit that its `.sym` file must agree with.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[expect(clippy::exhaustive_structs)]
 pub struct Shape {
-    /// The curve.
-    pub curve: Curve,
     /// The wires, with the constant 1.
     pub wires: u32,
     /// The values of all outputs.
@@ -119,9 +114,8 @@ impl Symbols {
     /// # Errors
     /// Fails if the file is damaged, or belongs to another circuit.
     pub fn read(file: impl BufRead, r1cs: &R1cs) -> Result<Symbols, FormatError> {
-        let R1cs { curve, wires, public_outputs: outputs, public_inputs, private_inputs, .. } =
-            *r1cs;
-        Self::read_with(file, &Shape { curve, wires, outputs, public_inputs, private_inputs })
+        let R1cs { wires, public_outputs: outputs, public_inputs, private_inputs, .. } = *r1cs;
+        Self::read_with(file, &Shape { wires, outputs, public_inputs, private_inputs })
     }
 
     /// The same as [`Symbols::read`], for a circuit whose constraints are not at hand.
@@ -133,15 +127,12 @@ impl Symbols {
         let public = outputs + u64::from(shape.public_inputs);
         let all = public + u64::from(shape.private_inputs);
         let mut arrays = Arrays::default();
-        let (mut next, mut only_for_bn254) = (1, None);
+        let mut next = 1;
         let mut is_empty = true;
         scan(file, |line| {
             is_empty = false;
             if line.wire.is_some_and(|wire| wire >= shape.wires) {
                 return Err(line.malformed("has a wire that the constraints do not have"));
-            }
-            if shape.curve != Curve::Bn254 && only_for_bn254.is_none() && line.is_only_for_bn254() {
-                only_for_bn254 = Some(line.name.to_owned());
             }
             if line.label > all {
                 return Ok(ControlFlow::Continue(()));
@@ -174,7 +165,7 @@ impl Symbols {
         match schema.outputs.iter().chain(&schema.inputs).find(|signal| !names.insert(&signal.name))
         {
             Some(signal) => Err(FormatError::malformed(format!("has `{}` twice", signal.name))),
-            None => Ok(Symbols { schema, only_for_bn254 }),
+            None => Ok(Symbols { schema }),
         }
     }
 }
@@ -293,24 +284,6 @@ impl Line<'_> {
     fn malformed(&self, reason: &str) -> FormatError {
         FormatError::malformed(format!("line {} {reason}", self.number))
     }
-
-    /// Whether this is a signal of one of circomlib's templates for BN254. The file has no names
-    /// of templates, so this looks for unusual names of signals in the innermost ones.
-    fn is_only_for_bn254(&self) -> bool {
-        const ENDINGS: [&str; 6] = [
-            // `BabyAdd`, `MontgomeryAdd` and `MontgomeryDouble`: Baby Jubjub, Pedersen and EdDSA.
-            ".xout",
-            ".lamda",
-            // `CompConstant`: `AliasCheck`, `Sign` and the strict conversions.
-            ".sout",
-            // `MiMC7` and `MiMCFeistel`.
-            ".t7[0]",
-            ".xL_out",
-            // `Poseidon`.
-            ".sigmaF[0][0].in",
-        ];
-        ENDINGS.iter().any(|ending| self.name.ends_with(ending))
-    }
 }
 
 /// Reads the file line by line until `each` breaks, or to its end.
@@ -363,6 +336,7 @@ fn parse(number: u64, text: &[u8]) -> Option<Line<'_>> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::Curve;
 
     /// Constraints with one public output, one public input and the given number of private ones.
     fn r1cs(private_inputs: u32) -> R1cs {
@@ -424,26 +398,5 @@ mod tests {
         assert_eq!(refused(0, &bus(4000)), "line 1 is in too many buses and arrays");
         let endless = "1,1,0,main.".to_owned() + &"a".repeat(1 << 20);
         assert_eq!(refused(0, &endless), "line 1 names no signal");
-    }
-
-    #[test]
-    fn parts_of_circomlib_outside_of_their_field_are_noticed() {
-        let noticed = |name: &str, curve| {
-            let file = format!("1,1,0,main.out\n2,2,0,main.in\n3,-1,7,{name}\n");
-            Symbols::read(file.as_bytes(), &R1cs { curve, ..r1cs(0) }).unwrap().only_for_bn254
-        };
-        for name in [
-            "main.hash.pEx.sigmaF[0][0].in",
-            "main.hash.mims[0].t7[0]",
-            "main.hash.S[0].xL_out",
-            "main.sum.xout",
-            "main.hash.segments[0].windows[0].dbl2.lamda",
-            "main.bits.aliasCheck.compConstant.sout",
-            "main.sign.comp.sout",
-        ] {
-            assert_eq!(noticed(name, Curve::Bls12_381).as_deref(), Some(name));
-            assert_eq!(noticed(name, Curve::Bn254), None);
-        }
-        assert_eq!(noticed("main.less.n2b.out[0]", Curve::Bls12_381), None);
     }
 }

@@ -36,7 +36,7 @@ fn schema_of(names: impl IntoIterator<Item = String>, public: u32) -> Schema {
     let lines: Vec<String> = lines.collect();
     let all = lines.len() as u32;
     let (wires, private_inputs) = (all + 1, all - public);
-    let shape = Shape { curve: CURVE, wires, outputs: 0, public_inputs: public, private_inputs };
+    let shape = Shape { wires, outputs: 0, public_inputs: public, private_inputs };
     Symbols::read_with(lines.concat().as_bytes(), &shape).unwrap().schema
 }
 

@@ -10,8 +10,9 @@ use std::sync::LazyLock;
 use std::time::Duration;
 
 use zkpnet_circom::{
-    ArkworksKey, Curve, FormatError, InputLayout, InputSlot, InputTable, Inputs, Part, Powers,
-    Ptau, R1cs, Schema, Signal, Symbols, Term, Witness, Zkey, ZkeyWriter, foreign_kind, name_hash,
+    ArkworksKey, Bn254Parts, Curve, FormatError, InputLayout, InputSlot, InputTable, Inputs, Part,
+    Powers, Ptau, R1cs, R1csFile, Schema, Signal, Symbols, Term, Witness, Zkey, ZkeyWriter,
+    foreign_kind, name_hash,
 };
 use zkpnet_witness::{Generator, Limits, is_graph};
 
@@ -48,6 +49,8 @@ fn r1cs(data: &[u8]) {
     r1cs.write(&mut file).unwrap();
     assert!(file.get_ref().len() <= data.len());
     assert!(R1cs::read(file).unwrap() == r1cs);
+    let mut file = R1csFile::open(Cursor::new(data)).unwrap();
+    Bn254Parts::of_constraints(file.as_any_file(), &|| false).unwrap();
 }
 
 /// A witness.
@@ -70,6 +73,7 @@ fn zkey(data: &[u8]) {
     let mut copy = Zkey::open(copy.finish().unwrap()).unwrap();
     assert!(copy.header() == zkey.header() && self::parts(&mut copy) == parts);
     let _ = zkey.setup_record();
+    let _ = Bn254Parts::of_key(zkey.as_any_file(), &|| false);
 }
 
 const PARTS: [Part; 7] =

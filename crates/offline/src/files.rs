@@ -21,10 +21,14 @@ pub(super) fn open<T>(
         let parsed = file.pinned().map_err(FormatError::Io).and_then(parse);
         parsed.map_err(|error| LoadError::from_format(kind, &error))
     });
-    opened.map_err(|error| match error.is_of_system() {
+    opened.map_err(|error| unusable(file, &error))
+}
+
+pub(super) fn unusable(file: &Input, error: &LoadError) -> anyhow::Error {
+    match error.is_of_system() {
         true => anyhow!("cannot read {file}: {}", error.reason),
-        false => Coded::of_file(&error, format!("{file} {}", error.reason)).into(),
-    })
+        false => Coded::of_file(error, format!("{file} {}", error.reason)).into(),
+    }
 }
 
 pub(super) fn open_key(file: &Input) -> anyhow::Result<Zkey<Reader>> {

@@ -75,7 +75,8 @@ impl Call {
 
     pub fn new_key(mut self, r1cs: &Input, ptau: &Input, to: Option<&Path>) -> Outcome {
         let to = target(to, &mut self.output);
-        let made = keys::setup(r1cs, ptau, to, self.test_keys, &self.console);
+        let allowed = keys::Allowed { test_keys: self.test_keys, bn254_parts: false };
+        let made = keys::setup(r1cs, ptau, to, allowed, &self.console);
         self.report(made.map(Vec::from), is_unsuitable)
     }
 

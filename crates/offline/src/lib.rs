@@ -384,7 +384,7 @@ impl R1csArgs {
     fn run(&self) -> anyhow::Result<Verdict> {
         let console = Console::new(self.verbosity.verbose);
         match &self.command {
-            R1csCommand::Info(args) => done(ceremony::keys::info(&(&args.r1cs).into(), &console)),
+            R1csCommand::Info(args) => done(args.run(&console)),
             R1csCommand::Print(args) => contents::constraints::print(args),
             R1csCommand::Export(export) => done(export.run(&console)),
         }

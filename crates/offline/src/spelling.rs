@@ -228,8 +228,9 @@ fn is_option(word: &OsString) -> bool {
 /// The canonical form of an option. It has none if snarkjs accepts the option and ignores it.
 fn known_option(word: &OsString) -> Option<Option<OsString>> {
     // `--allow-test-key=false` must not allow anything.
-    if word.to_str()?.trim_start_matches('-') == "allow-test-key" {
-        return Some(Some("--allow-test-key".into()));
+    let flag = word.to_str()?.trim_start_matches('-');
+    if matches!(flag, "allow-test-key" | "allow-bn254-parts" | "bn254-parts") {
+        return Some(Some(format!("--{flag}").into()));
     }
     let (name, value) = name_and_value(word)?;
     match name {

@@ -28,7 +28,9 @@ pub struct Description {
     pub public_signals: u32,
     /// The inputs and outputs. `None` without a file of symbols.
     pub schema: Option<Schema>,
-    /// A signal that is meaningful on BN254 only, although the circuit is for another curve.
+    /// The parts of BN254 that the service has found in a circuit on another curve, in the form of
+    /// `Bn254Parts::names`. Loading a circuit does not look for them.
+    #[doc(hidden)]
     pub only_for_bn254: Option<String>,
 }
 
@@ -77,10 +79,9 @@ impl Description {
         public_signals: u32,
         symbols: Option<Symbols>,
     ) -> Self {
-        let (schema, only_for_bn254) =
-            symbols.map(|symbols| (symbols.schema, symbols.only_for_bn254)).unzip();
-        let only_for_bn254 = only_for_bn254.flatten();
-        Self { curve, constraints: constraints as u32, public_signals, schema, only_for_bn254 }
+        let schema = symbols.map(|symbols| symbols.schema);
+        let constraints = constraints as u32;
+        Self { curve, constraints, public_signals, schema, only_for_bn254: None }
     }
 
     /// The names of the public signals, in the order of the proof.

@@ -39,7 +39,6 @@ impl InputNames {
         let (mut signals, outputs) = (0, description.public_signals);
         let bytes = scan_main(sym, |_| signals = u32::saturating_add(signals, 1))?;
         let shape = Shape {
-            curve: description.curve,
             wires: u32::MAX,
             outputs,
             public_inputs: 0,

@@ -595,26 +595,23 @@ fn read_symbols(
     generator: Option<&Generator>,
 ) -> Result<Symbols, LoadError> {
     let file = BufReader::new(open("sym", path)?);
-    let Sizes { curve, wires, public_signals, .. } = sizes;
+    let Sizes { wires, public_signals, .. } = sizes;
     let read = match (r1cs, generator) {
         (Some(R1csHeader { public_outputs: outputs, public_inputs, private_inputs, .. }), _) => {
-            Symbols::read_with(
-                file,
-                &Shape { curve, wires, outputs, public_inputs, private_inputs },
-            )
+            Symbols::read_with(file, &Shape { wires, outputs, public_inputs, private_inputs })
         }
         (None, Some(generator)) => {
             let outputs = layout(generator, sizes)?.outputs();
             let public_inputs = public_signals - outputs;
             let private_inputs =
                 generator.input_values().unwrap_or(0).saturating_sub(public_inputs);
-            let shape = Shape { curve, wires, outputs, public_inputs, private_inputs };
+            let shape = Shape { wires, outputs, public_inputs, private_inputs };
             Symbols::read_with(file, &shape)
         }
         // A key does not tell inputs from outputs. With finished witnesses, only the names matter.
         (None, None) => {
             let outputs = public_signals;
-            let shape = Shape { curve, wires, outputs, public_inputs: 0, private_inputs: 0 };
+            let shape = Shape { wires, outputs, public_inputs: 0, private_inputs: 0 };
             Symbols::read_with(file, &shape)
         }
     };

@@ -195,7 +195,7 @@ fn a_stale_sym_file_is_refused_with_the_difference() {
         let line = |(label, name)| format!("{label},{label},0,main.{name}\n");
         let sym: String = (1..).zip(names.split(' ')).map(line).collect();
         let (public_inputs, private_inputs) = (4 - outputs, sym.lines().count() as u32 - 4);
-        let shape = Shape { curve: CURVE, wires: 7, outputs, public_inputs, private_inputs };
+        let shape = Shape { wires: 7, outputs, public_inputs, private_inputs };
         let schema = Symbols::read_with(sym.as_bytes(), &shape).unwrap().schema;
         generator.layout(4, Some(&schema))
     };

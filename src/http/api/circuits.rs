@@ -18,7 +18,7 @@ use zkpnet_actors::coordinator::tasks::{CircuitView, TaskError};
 use zkpnet_actors::runtime::{Cache, Party};
 use zkpnet_api::{CircuitDocument, CircuitListResponse, InputDocument, KeyFormat};
 use zkpnet_builtin::built_in::BuiltIn;
-use zkpnet_circom::{Curve, Signal};
+use zkpnet_circom::{Bn254Parts, Curve, Signal};
 use zkpnet_groth16::circom::Verifier;
 use zkpnet_ledger::{CheckInputs, Circuit, CircuitId, Digest};
 use zkpnet_macros::api_response;
@@ -399,12 +399,8 @@ pub(crate) fn user_circuit_document(view: UserCircuitView) -> CircuitDocument {
     let UserCircuitView { circuit, description, key } = view;
     let registered = key.as_ref();
     let mut warnings: Vec<String> = key_warning(registered).into_iter().collect();
-    if let Some(signal) = &description.only_for_bn254 {
-        warnings.push(format!(
-            "{signal} seems to belong to a part of circomlib that was made for bn254, and is \
-                 unfit for this curve"
-        ));
-    }
+    let bn254_parts = Bn254Parts::named(description.only_for_bn254.as_deref().unwrap_or_default());
+    warnings.extend(bn254_parts.iter().map(|part| part.to_string()));
     let built_in = BuiltIn::find_tagged(circuit.id.as_str());
     let (circuit_type, about) = built_in
         .map_or(("circom", "A circuit that a user added"), |it| (it.name(), it.description()));

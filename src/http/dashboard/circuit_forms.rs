@@ -29,6 +29,7 @@ pub(super) fn add() -> Markup {
                 .options {
                     (checkbox("replace", "Replace the circuit that has this name"))
                     (checkbox("allow_test_key", "Allow a test key, whose proofs anyone can forge"))
+                    (checkbox("allow_bn254_parts", "Allow parts of circomlib that are wrong on BLS12-381"))
                     (checkbox("dev_key", "Make a key for development, in place of a .zkey"))
                 }
                 div { button.main { "Add" } }

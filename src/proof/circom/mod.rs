@@ -5,6 +5,7 @@
 //! witnesses. All files come from users, so everything in them is checked before the circuit is
 //! added.
 
+mod bn254_parts;
 mod input_list;
 mod inspection;
 mod keys;
@@ -14,6 +15,7 @@ mod points;
 mod programs;
 mod scan;
 
+pub use self::bn254_parts::admit_bn254_parts;
 pub use self::input_list::InputList;
 pub use self::inspection::{Inspection, inspect, public_signals_of};
 pub use self::keys::{check_key_secret, compare_ceremony_headers, require_memory_to_check};

@@ -3,6 +3,7 @@
 
 mod adding;
 mod as_shipped;
+mod bn254_parts;
 mod cases;
 mod checks;
 mod dev_keys;

@@ -1,7 +1,8 @@
 //! The second phase of a ceremony, from the constraints to a verified key.
 
 use super::contributor::say_beacon;
-use super::{BeaconArgs, ContributeKeyArgs, Files, SetupArgs, VerifyKeyArgs, VerifyKeyCommand};
+use super::{BeaconArgs, ContributeKeyArgs, Files, InfoArgs, SetupArgs};
+use super::{VerifyKeyArgs, VerifyKeyCommand, bn254_parts};
 use crate::bak::{Bak, NewFile, contributions_to_key};
 use crate::console::Console;
 use crate::files::{open_constraints, open_key, open_powers, say_unchecked, write_step};
@@ -30,11 +31,28 @@ pub(crate) struct Origin {
     pub(crate) test_keys: TestKeys,
 }
 
+/// What the user lets a setup accept.
+#[derive(Clone, Copy)]
+pub(crate) struct Allowed {
+    pub(crate) test_keys: TestKeys,
+    /// The environment can allow these too.
+    pub(crate) bn254_parts: bool,
+}
+
+impl InfoArgs {
+    pub(crate) fn run(&self, console: &Console) -> anyhow::Result<()> {
+        let r1cs = Input::from(&self.r1cs);
+        info(&r1cs, console)?;
+        if self.bn254_parts { bn254_parts::list(&r1cs, console) } else { Ok(()) }
+    }
+}
+
 impl SetupArgs {
     pub(crate) fn run(&self, console: &Console) -> anyhow::Result<()> {
         let [r1cs, ptau] = [&self.circuit.r1cs, &self.circuit.ptau].map(Input::from);
         let test_keys = self.circuit.test_keys.choice();
-        setup(&r1cs, &ptau, Target::Path(&self.zkey), test_keys, console).map(drop)
+        let allowed = Allowed { test_keys, bn254_parts: self.allow_bn254_parts };
+        setup(&r1cs, &ptau, Target::Path(&self.zkey), allowed, console).map(drop)
     }
 }
 
@@ -96,16 +114,17 @@ pub(crate) fn info(file: &Input, console: &Console) -> anyhow::Result<(R1csHeade
 
 /// Returns the circuit hash.
 pub(crate) fn setup(
-    r1cs: &Input,
+    constraints: &Input,
     ptau: &Input,
     mut new: Target<'_>,
-    test_keys: TestKeys,
+    allowed: Allowed,
     console: &Console,
 ) -> anyhow::Result<[u8; 64]> {
     instructions::choose(console)?;
-    let mut r1cs = open_constraints(r1cs)?;
+    let mut r1cs = open_constraints(constraints)?;
     let mut powers = open_powers(ptau)?;
     check_place_for_key(&new)?;
+    bn254_parts::admit(constraints, &mut r1cs, allowed.bn254_parts, console)?;
     let write = |choice| {
         write_step("making the key", &mut new, NewFile::FIRST, console, |step, file| {
             step.new_key(r1cs.as_any_file(), powers.as_any_file(), choice, file)
@@ -113,7 +132,7 @@ pub(crate) fn setup(
     };
     let is_forgeable =
         |error: &anyhow::Error| error.downcast_ref().is_some_and(StepError::is_forgeable);
-    let hash = admit("this key", write, is_forgeable, test_keys, console)?;
+    let hash = admit("this key", write, is_forgeable, allowed.test_keys, console)?;
     console.say_hash("Circuit hash", &hash);
     let next = crate::line("zkey contribute OLD NEW --r1cs FILE --ptau FILE");
     console.say("INFO", &format!("Anyone can forge proofs for this key until you run `{next}`."));

@@ -1,6 +1,7 @@
 //! The commands of a ceremony: `powersoftau`, `groth16 setup`, `zkey contribute`, `zkey beacon`,
 //! `zkey verify` and `r1cs info`. This file has their arguments, and `keys` and `powers` run them.
 
+mod bn254_parts;
 mod contributor;
 pub(super) mod keys;
 pub(super) mod powers;
@@ -123,6 +124,10 @@ pub(super) struct SetupArgs {
     /// Where to write the proving key
     #[arg(default_value = "circuit_0000.zkey")]
     zkey: PathBuf,
+    /// Accept parts of circomlib that compute wrong results on BLS12-381 [env:
+    /// ZKPNET_ALLOW_BN254_PARTS=1]
+    #[arg(long)]
+    allow_bn254_parts: bool,
 }
 
 #[derive(Debug, clap::Subcommand)]
@@ -159,7 +164,10 @@ pub(super) struct VerifyKeyArgs {
 pub(super) struct InfoArgs {
     /// The constraints
     #[arg(default_value = "circuit.r1cs")]
-    pub(super) r1cs: PathBuf,
+    r1cs: PathBuf,
+    /// Also list the parts of circomlib that are tied to BN254, and must be replaced on BLS12-381
+    #[arg(long)]
+    bn254_parts: bool,
 }
 
 /// Takes every spelling of a curve, and offers the usual ones for completion.

@@ -319,7 +319,10 @@ impl CircuitService {
         options: &AddOptions,
         job: &Job,
     ) -> Result<(Inspected, Vec<Pin>), CircuitError> {
-        let (own, options, compiled) = (new.clone(), options.clone(), self.compiled.clone());
+        let (own, mut options, compiled) = (new.clone(), options.clone(), self.compiled.clone());
+        // Constraints that are in service must still be able to get another key or generator.
+        options.allow_bn254_parts |=
+            self.added(&new.id).is_some_and(|known| known.circuit.constraints.digest == new.r1cs);
         let limits = self.limits;
         self.checked(&new.id, uploaded, stored, job, move |files, progress, stop| {
             inspect(files, compiled, limits, &own, &options, progress, stop)

@@ -38,6 +38,8 @@ pub struct AddOptions {
     pub replace: bool,
     /// Whether a key with which anyone can forge proofs is accepted, with the origin `dev`.
     pub allow_test_key: bool,
+    /// Whether parts of circomlib that compute wrong results on BLS12-381 are accepted.
+    pub allow_bn254_parts: bool,
     /// Whether the leader may make a development key in place of the missing `.zkey`.
     pub dev_key: bool,
     /// The inputs of a circuit whose files do not tell them.

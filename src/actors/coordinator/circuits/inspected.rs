@@ -74,6 +74,9 @@ pub(super) fn inspect(
     limits.check_signals(file, circom::public_signals_of(&sources, key.as_deref())?)?;
     let ptau = new.ptau.map(|ptau| files.path(&ptau));
     key.as_deref().map_or(Ok(()), require_memory_to_check)?;
+    // This takes seconds, and the check of the key may take minutes.
+    let bn254_parts =
+        circom::admit_bn254_parts(&sources, key.as_deref(), options.allow_bn254_parts, stop)?;
     let test_keys = if options.allow_test_key { TestKeys::Allow } else { TestKeys::Refuse };
     let Inspection { mut details, memory_bytes, key } = circom::inspect(
         sources.clone(),
@@ -87,6 +90,7 @@ pub(super) fn inspect(
     if let Some(list) = &options.inputs {
         details.description.schema = Some(list.schema(&sources, &details.description)?);
     }
+    details.description.only_for_bn254 = bn254_parts.names();
     circuit.memory_bytes = memory_bytes;
     let report = key.as_ref().map(|(_, standing)| report_of(standing)).unwrap_or_default();
     let key = new.zkey.zip(key).map(|(digest, (verifier, standing))| {

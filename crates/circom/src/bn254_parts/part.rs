@@ -1,0 +1,81 @@
+//! The parts, and what users are told about each.
+
+use std::fmt;
+
+/// A part of circomlib that is tied to BN254. Its `Display` says what happens on BLS12-381, and
+/// what replaces it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum Bn254Part {
+    /// The curve over the scalar field of BN254.
+    BabyJubjub,
+    /// The check that 254 bits are below the modulus.
+    AliasCheck,
+    /// The comparison with half of BN254's modulus.
+    Sign,
+    /// Poseidon with the constants of BN254.
+    Poseidon,
+    /// `MiMC7` and `MultiMiMC7`.
+    Mimc7,
+    /// `MiMCSponge` and `MiMCFeistel`.
+    MimcSponge,
+}
+
+impl Bn254Part {
+    pub(super) const ALL: [Self; 6] = [
+        Self::BabyJubjub,
+        Self::AliasCheck,
+        Self::Sign,
+        Self::Poseidon,
+        Self::Mimc7,
+        Self::MimcSponge,
+    ];
+
+    /// Whether it computes wrong results on BLS12-381. Otherwise its security there is unknown.
+    #[must_use]
+    pub const fn is_wrong(self) -> bool {
+        matches!(self, Self::BabyJubjub | Self::AliasCheck | Self::Sign)
+    }
+
+    /// The service stores these names, so they must not change.
+    pub(super) const fn name(self) -> &'static str {
+        match self {
+            Self::BabyJubjub => "Baby Jubjub",
+            Self::AliasCheck => "AliasCheck",
+            Self::Sign => "Sign",
+            Self::Poseidon => "Poseidon",
+            Self::Mimc7 => "MiMC7",
+            Self::MimcSponge => "MiMCSponge",
+        }
+    }
+
+    /// Also names the templates that use the part, because a circuit's author knows only those.
+    pub(super) const fn title(self) -> &'static str {
+        match self {
+            Self::BabyJubjub => "Baby Jubjub (also in EdDSA, Pedersen and EscalarMul)",
+            Self::AliasCheck => "AliasCheck (also in Num2Bits_strict, SMT and EdDSA)",
+            Self::Sign => "Sign (also in Point2Bits_Strict and Bits2Point_Strict)",
+            Self::Poseidon | Self::Mimc7 | Self::MimcSponge => self.name(),
+        }
+    }
+}
+
+impl fmt::Display for Bn254Part {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let fault = match self {
+            Self::BabyJubjub => "computes wrong results on BLS12-381, where it is another curve",
+            Self::AliasCheck => "has 254 bits, and refuses most values on BLS12-381",
+            Self::Sign => "has the modulus of BN254, and gives wrong answers on BLS12-381",
+            Self::Poseidon | Self::Mimc7 | Self::MimcSponge => {
+                "has the constants of BN254, and its security on BLS12-381 is unknown"
+            }
+        };
+        let remedy = match self {
+            Self::BabyJubjub => "circomlib 3, which has Jubjub there",
+            Self::AliasCheck | Self::Sign => "circomlib 3, which has 255 bits there",
+            Self::Poseidon => "circomlib 3, which has constants for that curve",
+            Self::Mimc7 | Self::MimcSponge => "the Poseidon of circomlib 3",
+        };
+        write!(f, "{} {fault}: use {remedy}", self.title())
+    }
+}

@@ -1,0 +1,144 @@
+//! Parts of circomlib that are tied to BN254: what `groth16 setup`, `r1cs info` and `circuit add`
+//! do about them. The tests of `zkpnet-circom` cover how they are recognised.
+
+use super::as_shipped::fixture;
+use super::origins::{says, shown, word};
+use super::*;
+use num_bigint::BigUint;
+use zkpnet_groth16::Stop;
+use zkpnet_groth16::circom::TestKeys;
+use zkpnet_offline::functions::Call;
+
+const WRONG: &str = "compute wrong results on BLS12-381: Baby Jubjub";
+const UNKNOWN: &str = "Poseidon has the constants of BN254";
+const ANYWAY: &str = "--allow-bn254-parts";
+const OF_POSEIDON: &[u8] = b"2e2419f9ec02ec394c9871c832963dc1b89d743c8c7b964029b2311687b1fe23";
+/// With this factor, two of the rows are those of `BabyAdd`.
+const BABY_JUBJUB: u32 = 168_696;
+
+fn scalar(number: &BigUint) -> [u8; 32] {
+    let mut bytes = number.to_bytes_le();
+    bytes.resize(32, 0);
+    bytes.try_into().unwrap()
+}
+
+/// Writes `(1 + factor·t)·x = y` for a constant of Poseidon, for `d` and for `-d`.
+fn write_circuit(folder: &Path, curve: Curve, d: u32) -> String {
+    let modulus = BigUint::from_bytes_le(curve.scalar_modulus());
+    let of_poseidon = BigUint::parse_bytes(OF_POSEIDON, 16).unwrap();
+    let coefficients = [1u8.into(), of_poseidon, d.into(), modulus - d];
+    let [one, y, x] = [0, 1, 2].map(|wire| Term { wire, coefficient: 0 });
+    let mut matrices = <[Matrix; 3]>::default();
+    for coefficient in 1..4 {
+        matrices[0].push([one, Term { wire: 3, coefficient }]);
+        matrices[1].push([x]);
+        matrices[2].push([y]);
+    }
+    let r1cs = R1cs {
+        curve,
+        wires: 4,
+        public_outputs: 1,
+        public_inputs: 0,
+        private_inputs: 2,
+        matrices,
+        coefficients: coefficients.iter().map(scalar).collect(),
+    };
+    let path = folder.join(format!("{curve}-{d}.r1cs"));
+    r1cs.write(File::create(&path).unwrap()).unwrap();
+    word(&path)
+}
+
+fn offline(line: &str) -> Command {
+    let mut command = zkpnet();
+    command.args(line.split(' ').map(|word| word.replace('\0', " ")));
+    command.current_dir(fixture("ceremony"));
+    command
+}
+
+#[track_caller]
+fn ends(code: i32, line: &str) -> String {
+    said_with(code, &offline(line).bounded_output().unwrap())
+}
+
+#[test]
+fn a_setup_refuses_wrong_parts_and_warns_about_hashes_but_only_on_bls12_381() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("first.zkey");
+    let (key, wrong) = (word(&path), write_circuit(folder.path(), Curve::Bls12_381, BABY_JUBJUB));
+    let files = format!("{wrong} bls12381.ptau {key}");
+    for command in ["groth16 setup", "zkey new", "g16s --allow-test-key"] {
+        let said = ends(1, &format!("{command} {files}"));
+        assert!(said.contains(WRONG) && said.contains(ANYWAY) && !path.exists(), "{said}");
+    }
+    ends(99, &format!("groth16 setup {files} {ANYWAY}=false"));
+    let said = ends(0, &format!("{ANYWAY} zkn {files}"));
+    assert!(said.contains("warning: Baby Jubjub") && said.contains(UNKNOWN), "{said}");
+    succeeded(offline(&format!("groth16 setup {files}")).env("ZKPNET_ALLOW_BN254_PARTS", "1"));
+
+    let hash = write_circuit(folder.path(), Curve::Bls12_381, 5);
+    let said = ends(0, &format!("groth16 setup {hash} bls12381.ptau {key}"));
+    assert!(said.contains(UNKNOWN) && !said.contains("Jubjub"), "{said}");
+
+    let stays = write_circuit(folder.path(), Curve::Bn254, BABY_JUBJUB);
+    let key = word(&folder.path().join("bn254.zkey"));
+    for line in [format!("groth16 setup {stays} bn128.ptau {key}"), format!("r1cs info {stays}")] {
+        assert!(!ends(0, &line).contains("BN254"), "{line}");
+    }
+    let said = ends(0, &format!("r1cs info {stays} --bn254-parts"));
+    assert!(said.contains("Parts tied to BN254: Baby Jubjub, Poseidon\n"), "{said}");
+    assert!(ends(0, "ri --bn254-parts bn128.r1cs").contains("none found"));
+}
+
+/// The npm package's `zKey.newZKey` is this function.
+#[test]
+fn a_setup_as_a_function_throws_for_wrong_parts_and_logs_its_warnings() {
+    let folder = tempfile::tempdir().unwrap();
+    let new_key = |d| {
+        let r1cs = write_circuit(folder.path(), Curve::Bls12_381, d).replace('\0', " ");
+        let ptau = fixture("ceremony/bls12381.ptau");
+        Call::new(TestKeys::Refuse, Stop::new()).new_key(&r1cs.into(), &ptau.into(), None)
+    };
+    let refusal = new_key(BABY_JUBJUB).err().unwrap();
+    assert_eq!(refusal.code().0, "ZKPNET_INVALID_FILE");
+    assert!(refusal.to_string().ends_with("set ZKPNET_ALLOW_BN254_PARTS=1"), "{refusal}");
+    let lines = new_key(5).unwrap().lines;
+    assert!(lines.iter().any(|(level, text)| *level == "WARN" && text.contains(UNKNOWN)));
+}
+
+#[test]
+fn the_service_refuses_wrong_parts_unless_the_owner_insists_or_they_are_in_service() {
+    let (data, folder) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let node = DevNode::start(data.path(), &[]);
+    let client = &node.client;
+    let wrong = write_circuit(folder.path(), Curve::Bls12_381, BABY_JUBJUB);
+    let hash = write_circuit(folder.path(), Curve::Bls12_381, 5);
+    let stays = write_circuit(folder.path(), Curve::Bn254, BABY_JUBJUB);
+    let [first, key] = ["0.zkey", "1.zkey"].map(|name| word(&folder.path().join(name)));
+    ends(0, &format!("groth16 setup {wrong} bls12381.ptau {first} {ANYWAY}"));
+    ends(0, &format!("zkey contribute {first} {key}"));
+
+    let add = "circuit add --name c";
+    says(client, 1, &format!("{add} {wrong}"), &["400", "r1cs: ", WRONG, ANYWAY]);
+    says(client, 1, &format!("{add} {key}"), &["400", "zkey: ", WRONG, ANYWAY]);
+    assert_eq!(client.get("/api/v1/circuits/c").unwrap().status, 404);
+    assert!(!says(client, 0, &format!("{add}:stays {stays}"), &[]).contains("BN254"));
+    says(client, 0, &format!("{add} {wrong} {ANYWAY}"), &["Baby Jubjub", UNKNOWN]);
+
+    // A deployment repeats its addition, and a ceremony brings another key.
+    says(client, 0, &format!("{add} {wrong}"), &["Baby Jubjub"]);
+    let server = format!("--server http://{}", client.address());
+    says(client, 0, &format!("circuit replace-key c --zkey {key} {server}"), &[]);
+    let said = says(client, 0, &format!("{add} {hash} --replace --dev-key"), &[UNKNOWN]);
+    assert!(!said.contains("Jubjub"), "{said}");
+    says(client, 0, "circuit rollback c", &[]);
+    node.kill();
+
+    let node = DevNode::start(data.path(), &[]);
+    let witness = folder.path().join("c.wtns");
+    let values = [1u8, 7, 7, 0].map(|value| scalar(&value.into()));
+    let file = File::create(&witness).unwrap();
+    Witness::new(Curve::Bls12_381, values.to_vec()).unwrap().write(file).unwrap();
+    task(&prove(&node.client, "c", &witness));
+    let warnings = shown(&node.client, "c")["warnings"].to_string();
+    assert!(warnings.contains("Baby Jubjub") && warnings.contains(UNKNOWN), "{warnings}");
+}
