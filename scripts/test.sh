@@ -29,7 +29,7 @@ wants() { [ -z "$part" ] || [[ " $* " == *" $part "* ]]; }
 wants "${parts[@]}" || usage
 
 # The system tests of each part, as nextest's filters. `services` has all that no other part has.
-libraries='package(/^zkpnet-(algebra|ceremony|export|fuzz|witness)$/) | binary(memory) | test(/^(arkworks|builds::libraries)::/)'
+libraries='package(/^zkpnet-(algebra|ceremony|export|fuzz|witness)$/) | binary(memory) | test(/^(arkworks|builds::libraries|circuits::offline::moving)::/)'
 declare -A tests=(
     [checks]='test(/^builds::checks::/)'
     [libraries]="($libraries) - test(with_solc)"

@@ -6,6 +6,7 @@ mod ceremony_mistakes;
 mod contents;
 mod file_names;
 mod manual;
+mod moving;
 mod options;
 mod planted_points;
 mod prepared;
@@ -13,6 +14,7 @@ mod rapidsnark;
 mod released;
 mod replacing;
 mod snarkjs;
+mod stand_ins;
 mod typed;
 
 use crate::circuits::age_check;

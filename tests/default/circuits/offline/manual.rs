@@ -2,7 +2,8 @@
 
 use super::Folder;
 use super::ceremony::{Tool, node_that_requires_a_ceremony, proves_for_the_exported_key};
-use crate::circuits::{DevNode, prove};
+use super::stand_ins::{CIRCOM, Circuit};
+use crate::circuits::{CURVES, DevNode, command, prove};
 use serde_json::{Value, json};
 use std::path::Path;
 use std::process::Command;
@@ -21,12 +22,15 @@ curl() { command curl --noproxy '*' --connect-to "localhost:8080:$ZKPNET_SERVER"
 /// The `sh` blocks under this heading, up to the next one.
 fn blocks<'a>(page: &'a str, heading: &str) -> Vec<&'a str> {
     let section = page.split("\n## ").find(|section| section.starts_with(heading));
-    let section = section.unwrap_or_else(|| panic!("the page has no section {heading}"));
-    section.split("```sh\n").skip(1).map(|block| block.split_once("```").unwrap().0).collect()
+    all_blocks(section.unwrap_or_else(|| panic!("the page has no section {heading}")))
+}
+
+pub(super) fn all_blocks(text: &str) -> Vec<&str> {
+    text.split("```sh\n").skip(1).map(|block| block.split_once("```").unwrap().0).collect()
 }
 
 /// Runs commands that must all succeed. Returns their output.
-fn run(node: &DevNode, folder: &Path, blocks: &[&str]) -> String {
+pub(super) fn run(node: &DevNode, folder: &Path, blocks: &[&str]) -> String {
     assert!(!blocks.is_empty());
     let script = format!("{PROGRAMS}{}", blocks.concat());
     let mut shell = Command::new("sh");
@@ -39,24 +43,49 @@ fn run(node: &DevNode, folder: &Path, blocks: &[&str]) -> String {
     succeeded(shell.env("ZKPNET_SERVER", node.client.address()))
 }
 
-#[test]
-#[ignore = "needs circom and curl"]
-fn the_quick_start_leads_from_source_to_a_proof_and_on_to_a_ceremony_with_circom() {
-    let (folder, data) = (Folder::new(), tempfile::tempdir().unwrap());
-    let (node, here) = (DevNode::start(data.path(), &[]), folder.path(""));
-    run(&node, &here, &blocks(QUICK_START, "Write a circuit"));
-    let said = run(&node, &here, &blocks(QUICK_START, "Prove it"));
+/// The pages tell in words to write `prime` in place of `bls12381`. `circom` is a shell function,
+/// or empty.
+fn prove_factors_and_run_a_ceremony(folder: &Folder, (prime, curve): (&str, &str), circom: &str) {
+    let data = tempfile::tempdir().unwrap();
+    let node = DevNode::start(data.path(), &[]);
+    let follow = |page, headings: &[&str]| {
+        let script: String = headings.iter().flat_map(|heading| blocks(page, heading)).collect();
+        run(&node, &folder.path(""), &[circom, &script.replace("bls12381", prime)])
+    };
+    let said = follow(QUICK_START, &["Write a circuit", "Prove it"]);
+    assert!(said.contains(&format!("factors:latest  {curve}")), "{said}");
     let response: Value = serde_json::from_str(said.lines().last().unwrap()).unwrap();
     for task in [folder.json("task.json"), response] {
         assert_eq!(task["snarkjs"]["publicSignals"], json!(["33"]), "{task}");
     }
 
-    let steps = ["Get a", "Make the", "Verify both", "Add the"].map(|step| blocks(CEREMONY, step));
-    let said = run(&node, &here, &steps.concat());
+    let said = follow(CEREMONY, &["Get a", "Make the", "Verify both", "Add the"]);
     assert!(said.contains("Powers of Tau Ok!") && said.contains("contribution #2 Ben"), "{said}");
-    proves_for_the_exported_key(&node.client, &folder, "factors", Tool::Zkpnet);
+    proves_for_the_exported_key(&node.client, folder, "factors", Tool::Zkpnet);
+    assert_eq!(folder.json("proof.json")["curve"], prime);
     folder.write("wrong.json", r#"{"a": 3, "b": 12, "product": 33}"#);
     said_with(1, &prove(&node.client, "factors", &folder.path("wrong.json")));
+}
+
+#[test]
+#[ignore = "needs circom and curl"]
+fn the_quick_start_leads_from_source_to_a_proof_and_on_to_a_ceremony_with_circom() {
+    for curve in CURVES {
+        prove_factors_and_run_a_ceremony(&Folder::new(), curve, "");
+    }
+}
+
+#[test]
+#[ignore = "needs curl"]
+fn the_quick_start_leads_from_a_compiled_circuit_to_a_ceremony_on_both_curves() {
+    for (prime, curve) in CURVES {
+        let folder = Folder::new();
+        let inputs = ["product", "a", "b"].map(|name| (name, &[][..], None));
+        let (mut factors, [product, a, b]) = Circuit::new(&inputs, 1);
+        factors.require_product(a, b, product);
+        factors.write(&[], &folder, "factors", prime);
+        prove_factors_and_run_a_ceremony(&folder, (prime, curve), CIRCOM);
+    }
 }
 
 #[test]
@@ -67,7 +96,7 @@ fn the_readme_and_the_quick_start_lead_in_sequence_to_the_files_of_a_proof() {
     let checkout = Path::new(env!("CARGO_MANIFEST_DIR"));
     // The pages copy the example to the home folder.
     let set_home = format!("export HOME='{}'\n", home.path("").display());
-    let in_checkout = |page, headings: &[&str]| {
+    let in_checkout = |page: &str, headings: &[&str]| {
         let mut all = vec![set_home.as_str()];
         all.extend(headings.iter().flat_map(|heading| blocks(page, heading)));
         // The test has its own binary, and its own service.
@@ -89,6 +118,13 @@ fn the_readme_and_the_quick_start_lead_in_sequence_to_the_files_of_a_proof() {
     let said = in_checkout(QUICK_START, &["Make a first proof", service[0], service[1]]);
     assert!(said.contains("key imported") && said.ends_with("OK!\n"), "{said}");
     assert_ne!(exported(), first);
+
+    succeeded(&mut command(&node.client, &["circuit", "remove", "age-check"]));
+    std::fs::remove_dir_all(home.path("zkpnet-example")).unwrap();
+    let other_curve = QUICK_START.replace("bn128", "bls12381");
+    let said = in_checkout(&other_curve, &["Make a first proof", service[1]]);
+    assert!(said.contains("age-check:latest  bls12-381") && said.ends_with("OK!\n"), "{said}");
+    assert_eq!(exported()["curve"], "bls12381");
 }
 
 #[test]
@@ -101,9 +137,7 @@ fn the_ceremonies_for_built_in_circuits_lead_to_the_origin_ceremony() {
     let refusal = said_with(1, &prove(&node.client, "range", &folder.path("input.json")));
     assert!(refusal.contains("409"), "{refusal}");
 
-    // These circuits are on BLS12-381, which the page tells in words.
-    let first_phase = blocks(CEREMONY, "Get a").concat().replace("new bn128", "new bls12-381");
-    run(&node, &here, &[&first_phase]);
+    run(&node, &here, &blocks(CEREMONY, "Get a"));
     folder.says(0, "powersoftau verify pot.ptau", "Powers of Tau Ok!");
     run(&node, &here, &blocks(CEREMONY, "Built-in circuits"));
     folder.ends(0, "zkey export verificationkey range.zkey verification_key.json");
