@@ -33,12 +33,13 @@ pub(super) fn connector(settings: &ArchiveSettings) -> Result<MakeRustlsConnect,
         }
         _ => ServerCheck::any_certificate(),
     };
-    let config = ClientConfig::builder_with_provider(provider)
+    let mut config = ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .map_err(|error| tls_rejected(error.to_string()))?
         .dangerous()
         .with_custom_certificate_verifier(Arc::new(check))
         .with_no_client_auth();
+    config.kx_selector = &zkpnet_base::tls::AlwaysHybrid;
     Ok(MakeRustlsConnect::new(config))
 }
 

@@ -310,7 +310,7 @@ impl HttpClient {
 fn tls_config(check: Option<Arc<dyn ServerCertVerifier>>) -> Result<ClientConfig, rustls::Error> {
     let tls = ClientConfig::builder_with_provider(crate::tls::provider())
         .with_safe_default_protocol_versions()?;
-    Ok(match check {
+    let mut tls = match check {
         None => tls.with_webpki_roots().with_no_client_auth(),
         Some(check) => {
             let tls = tls.dangerous().with_custom_certificate_verifier(check);
@@ -319,7 +319,9 @@ fn tls_config(check: Option<Arc<dyn ServerCertVerifier>>) -> Result<ClientConfig
             tls.resumption = rustls::client::Resumption::disabled();
             tls
         }
-    })
+    };
+    tls.kx_selector = &crate::tls::AlwaysHybrid;
+    Ok(tls)
 }
 
 async fn within<T>(

@@ -13,6 +13,7 @@
 
 mod flaws;
 mod issue;
+mod key_shares;
 mod material;
 mod role;
 mod token;
@@ -20,6 +21,7 @@ mod trust;
 
 pub use flaws::{Flaw, Purpose};
 pub use issue::{DevelopmentCertificates, IssueError, PemPair};
+pub use key_shares::AlwaysHybrid;
 pub use material::{
     Authorities, TlsError, TlsFiles, TlsMaterial, follow_authorities, read_authorities,
 };
@@ -32,7 +34,7 @@ use rustls::crypto::CryptoProvider;
 use std::sync::Arc;
 use zeroize::Zeroizing;
 
-/// The cryptography of every TLS connection.
+/// The cryptography of every TLS connection. It prefers the key exchange X25519MLKEM768.
 pub fn provider() -> Arc<CryptoProvider> {
     Arc::new(rustls::crypto::aws_lc_rs::default_provider())
 }

@@ -11,6 +11,7 @@ mod empty_ledger;
 mod followers;
 mod hosts;
 mod interrupted;
+mod key_exchange;
 mod limits;
 mod lost_files;
 mod majority_lost;
