@@ -445,22 +445,19 @@ const UNSAFE: &[&str] = &[
     // Pairings and sums in G1, computed by blst.
     "crates/algebra/src/curve/pairing.rs",
     // Loads and stores of vectors.
-    "crates/algebra/src/simd/ifma/memory.rs",
-    "crates/algebra/src/simd/ifma254/memory.rs",
-    "crates/algebra/src/simd/fma/memory.rs",
+    "crates/algebra/src/simd/ifma/memory/mod.rs",
+    "crates/algebra/src/simd/ifma/memory/narrow.rs",
+    "crates/algebra/src/simd/ifma/memory/wide.rs",
     // The operations of vectors.
-    "crates/algebra/src/simd/fma254/x86.rs",
-    "crates/algebra/src/simd/fma254/neon.rs",
-    "crates/algebra/src/simd/fma254/wasm.rs",
+    "crates/algebra/src/simd/fma/x86.rs",
+    "crates/algebra/src/simd/fma/neon.rs",
+    "crates/algebra/src/simd/fma/wasm.rs",
     // Products of vectors, in assembly.
-    "crates/algebra/src/simd/fma/product.rs",
-    "crates/algebra/src/simd/fma254/product.rs",
-    // The entry points of code that is compiled for AVX512-IFMA, and of code for AVX2 and FMA. The
-    // macro in `simd/mod.rs` defines some of them.
+    "crates/algebra/src/simd/fma/schedules.rs",
+    // The entry points of code that is compiled for AVX512-IFMA, and of code for AVX2 and FMA.
     "crates/algebra/src/simd/ifma/mod.rs",
-    "crates/algebra/src/simd/ifma254/mod.rs",
     "crates/algebra/src/simd/fma/mod.rs",
-    "crates/algebra/src/simd/fma254/mod.rs",
+    "crates/algebra/src/simd/fma/lazy.rs",
     // Prefetching.
     "crates/algebra/src/prefetch.rs",
     // Only in tests: the kernels, compiled against a model of the processor.

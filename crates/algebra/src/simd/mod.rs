@@ -1,13 +1,13 @@
 //! The vector kernels, and their interface: operations on eight field elements at a time.
 //!
-//! `ifma` and `fma` are for the base field of BLS12-381. `ifma254` and `fma254` are for fields of
-//! 254 and 255 bits: the base field of BN254, and the scalars of both curves. The bounds in this
-//! file are those of the first two.
+//! There are two kernels: `ifma` multiplies integers, and `fma` floating-point numbers. Each is
+//! written for any number of limbs. Five limbs hold the scalars of both curves and the coordinates
+//! of BN254, and eight hold the coordinates of BLS12-381.
 //!
-//! An element is eight limbs, little-endian, in Montgomery form with R = 2^(8 · limb bits). The
-//! modulus p has 381 bits, and the limbs have room for at least 27 more. Sums and differences
-//! therefore need no reduction before they are multiplied. Only their carries must be propagated.
-//! Every function states the bounds that it needs and keeps, in multiples of p.
+//! Elements are in Montgomery form. The limbs have spare bits, so a sum or a difference needs no
+//! reduction before it is multiplied. Every function states the bounds that it needs and keeps, in
+//! multiples of the modulus p. The bounds in this file are those of `ifma` with eight limbs. The
+//! other cases have less room, and `bounds` checks the formulas in all of them.
 //!
 //! A kernel may skip the carries of a result that is called *loose*. Only sums, differences and
 //! [`Simd::weakly_reduced`] take such a value.
@@ -15,19 +15,33 @@
 //! A value of a type that implements [`Simd`] proves that the processor has the instructions,
 //! because only a check of the processor can create one.
 
-mod doubles;
-#[cfg(target_arch = "x86_64")]
-pub(crate) mod fma;
 #[cfg(any(target_arch = "x86_64", target_arch = "aarch64", target_feature = "simd128"))]
-pub(crate) mod fma254;
+pub(crate) mod fma;
 #[cfg(target_arch = "x86_64")]
 pub(crate) mod ifma;
-#[cfg(target_arch = "x86_64")]
-pub(crate) mod ifma254;
 pub(crate) mod packed;
 
-use crate::field::BaseField;
+use crate::field::{BaseField, Prime254, bls12_381};
 use crate::simd::packed::Packed;
+
+/// The limbs of a field of 254 or 255 bits.
+const NARROW: usize = 5;
+/// The limbs of a field of 381 bits.
+const WIDE: usize = 8;
+
+/// A field whose elements have `L` limbs.
+pub(crate) trait Limbed<const L: usize> {
+    /// The modulus, in words of 64 bits.
+    const WORDS: &[u64];
+}
+
+impl<F: Prime254> Limbed<NARROW> for F {
+    const WORDS: &[u64] = &F::MODULUS;
+}
+
+impl Limbed<WIDE> for blst::blst_fp {
+    const WORDS: &[u64] = &bls12_381::MODULUS;
+}
 
 /// Code that uses the operations. [`Work::run`] must always be inlined. This is a trait because
 /// closures cannot have that attribute.
@@ -120,6 +134,20 @@ pub(crate) trait Simd: Copy + Send + Sync {
         *out = self.mul(a, a);
     }
 
+    /// [`Self::set_square`], returned.
+    #[inline(always)]
+    fn loose_square(self, a: &Self::Lanes) -> Self::Lanes {
+        let mut out = Self::ZERO;
+        self.set_square(&mut out, a);
+        out
+    }
+
+    /// A square that can be multiplied. The addition propagates its carries.
+    #[inline(always)]
+    fn square(self, a: &Self::Lanes) -> Self::Lanes {
+        self.add(&self.loose_square(a), &Self::ZERO)
+    }
+
     /// [`Self::mul_add`], written to its place.
     #[inline(always)]
     fn set_mul_add(self, out: &mut Self::Lanes, [a, b, c, d]: [&Self::Lanes; 4]) {
@@ -155,122 +183,20 @@ fn inverse<E: Packed>(element: &E) -> Option<E> {
     (!element.is_zero()).then(|| E::pack(&element.invert()))
 }
 
-/// Implements [`Simd::ZERO`] and [`Simd::with_instructions`] for vectors of integers.
-///
-/// A value of the implementing type must exist only where the processor has the features.
-macro_rules! integer_lanes {
-    ($features:literal) => {
-        // SAFETY: all-zero bits are a valid value for vectors of integers.
-        const ZERO: Self::Lanes = unsafe { std::mem::zeroed() };
-
-        #[inline(always)]
-        fn with_instructions<W: Work>(self, work: W) -> W::Output {
-            #[target_feature(enable = $features)]
-            fn run<W: Work>(work: W) -> W::Output {
-                work.run()
-            }
-            // SAFETY: `self` exists only where the processor has the features, as the user of the
-            // macro guarantees.
-            unsafe { run(work) }
-        }
-    };
+/// Splits a number into limbs. The topmost limb keeps the bits that are left.
+const fn to_limbs<const L: usize>(words: &[u64], bits: u32) -> [u64; L] {
+    let mut limbs = [0; L];
+    let mut i = 0;
+    while i < L {
+        let word = i * bits as usize / 64;
+        let next = if word + 1 < words.len() { words[word + 1] } else { 0 };
+        let both = (next as u128) << 64 | words[word] as u128;
+        let mask = if i < L - 1 { (1 << bits) - 1 } else { u64::MAX };
+        limbs[i] = (both >> (i * bits as usize % 64)) as u64 & mask;
+        i += 1;
+    }
+    limbs
 }
-use integer_lanes;
-
-/// Implements [`Simd`] with the functions of the modules `kernel` and `memory`. A kernel that has
-/// its own function for squares names it last.
-///
-/// The code that uses this macro must guarantee two things. A value of the type exists only where
-/// the processor was found to have the features. The functions are compiled for exactly these
-/// features.
-macro_rules! simd_by_kernel {
-    ($evidence:ty, $features:literal $(, $square:ident)?) => {
-        impl Simd for $evidence {
-            type Element = Packed;
-            type Lanes = kernel::Lanes;
-
-            $crate::simd::integer_lanes!($features);
-
-            #[inline(always)]
-            fn gather(self, elements: [&Packed; 8]) -> kernel::Lanes {
-                // SAFETY: `self` exists only where the processor has the features.
-                unsafe { memory::gather(elements) }
-            }
-
-            #[inline(always)]
-            fn scattered(self, lanes: &kernel::Lanes) -> [Packed; 8] {
-                // SAFETY: as above.
-                unsafe { memory::scattered(lanes) }
-            }
-
-            #[inline(always)]
-            fn mul(self, a: &kernel::Lanes, b: &kernel::Lanes) -> kernel::Lanes {
-                // SAFETY: as above.
-                unsafe { kernel::mul(a, b) }
-            }
-
-            $(#[inline(always)]
-            fn set_square(self, out: &mut kernel::Lanes, a: &kernel::Lanes) {
-                // SAFETY: as above.
-                *out = unsafe { kernel::$square(a) };
-            })?
-
-            #[inline(always)]
-            fn mul_add(
-                self,
-                a: &kernel::Lanes,
-                b: &kernel::Lanes,
-                c: &kernel::Lanes,
-                d: &kernel::Lanes,
-            ) -> kernel::Lanes {
-                // SAFETY: as above.
-                unsafe { kernel::mul_add(a, b, c, d) }
-            }
-
-            #[inline(always)]
-            fn add(self, a: &kernel::Lanes, b: &kernel::Lanes) -> kernel::Lanes {
-                // SAFETY: as above.
-                unsafe { kernel::add(a, b) }
-            }
-
-            #[inline(always)]
-            fn sub<const K: u64>(self, a: &kernel::Lanes, b: &kernel::Lanes) -> kernel::Lanes {
-                // SAFETY: as above.
-                unsafe { kernel::sub::<K>(a, b) }
-            }
-
-            #[inline(always)]
-            fn sub_twice<const K: u64>(
-                self,
-                a: &kernel::Lanes,
-                b: &kernel::Lanes,
-                c: &kernel::Lanes,
-            ) -> kernel::Lanes {
-                // SAFETY: as above.
-                unsafe { kernel::sub_twice::<K>(a, b, c) }
-            }
-
-            #[inline(always)]
-            fn negate_where<const K: u64>(self, a: &kernel::Lanes, mask: u8) -> kernel::Lanes {
-                // SAFETY: as above.
-                unsafe { kernel::negate_where::<K>(a, mask) }
-            }
-
-            #[inline(always)]
-            fn weakly_reduced(self, a: &kernel::Lanes) -> kernel::Lanes {
-                // SAFETY: as above.
-                unsafe { kernel::weakly_reduced(a) }
-            }
-
-            #[inline(always)]
-            fn rotated<const BY: i64>(self, a: &kernel::Lanes) -> kernel::Lanes {
-                // SAFETY: as above.
-                unsafe { kernel::rotated::<BY>(a) }
-            }
-        }
-    };
-}
-use simd_by_kernel;
 
 /// Operations with delayed carries, for long sequences of sums and products. Factors of a product
 /// need carried limbs. All other functions take any limbs, as long as the whole number is within

@@ -6,12 +6,14 @@
 
 use std::array::from_fn;
 
+use ark_ff::{AdditiveGroup as _, Field as _};
 use blst::blst_fp;
 
-use super::packed::{Limbs, Packed, multiple_of_p};
-use super::{Lazy, Simd, fma254};
 #[cfg(target_arch = "x86_64")]
-use super::{fma, ifma, ifma254};
+use super::ifma;
+use super::packed::Packed;
+use super::{Lazy, Simd, fma};
+use crate::field::bls12_381::MODULUS;
 use crate::field::{BaseField, Prime254};
 use crate::tests::cases::{self, Reference};
 
@@ -21,14 +23,6 @@ fn for_cases<F: Reference>(check: impl Fn([F; 8], [F; 8])) {
         let elements = cases::elements::<F>(&mut rng, 16);
         check(from_fn(|i| elements[i]), from_fn(|i| elements[8 + i]));
     }
-}
-
-fn zip(
-    a: &[blst_fp; 8],
-    b: &[blst_fp; 8],
-    op: impl Fn(&blst_fp, &blst_fp) -> blst_fp,
-) -> [blst_fp; 8] {
-    from_fn(|i| op(&a[i], &b[i]))
 }
 
 #[inline(never)]
@@ -71,6 +65,8 @@ fn assert_is_arkworks<F: Reference, S: Simd<Element: Packed<Field = F::Ours>>>(
         is(out, &|i| x[i] * y[i]);
         simd.set_square(&mut out, a);
         is(reduced(out), &|i| x[i].square());
+        is(simd.square(a), &|i| x[i].square());
+        is(reduced(simd.loose_square(b)), &|i| y[i].square());
         simd.set_loose_product(&mut out, a, b);
         is(reduced(simd.loose_sub::<2>(&out, b)), &|i| x[i] * y[i] - y[i]);
         for mask in [0, 0x0f, 0x33, 0x55, 0xff] {
@@ -114,19 +110,6 @@ where
     });
 }
 
-/// The limbs are carried, and the elements are below 1.001 p.
-fn assert_bounded<const BITS: u32, S: Simd<Element = Limbs<BITS>>>(simd: S, lanes: &S::Lanes) {
-    // The top limb of p has 24 or 17 bits. That is precise enough to check for an excess of a
-    // thousandth.
-    let top = multiple_of_p::<BITS>(1)[7];
-    for Limbs(limbs) in simd.scattered(lanes) {
-        assert!(
-            limbs.iter().all(|it| it >> BITS == 0) && limbs[7] <= top + top / 1000,
-            "{limbs:?}"
-        );
-    }
-}
-
 /// `is_reduced` checks what the tests of the bounds assume of a packed element.
 fn assert_packs<F: Reference, E: Packed<Field = F::Ours>>(is_reduced: impl Fn(&E) -> bool) {
     for_cases::<F>(|elements, _| {
@@ -142,91 +125,78 @@ fn assert_packs<F: Reference, E: Packed<Field = F::Ours>>(is_reduced: impl Fn(&E
 fn assert_packs_254<F: Reference<Ours = F> + Prime254>() {
     let top = F::MODULUS[3];
     #[cfg(target_arch = "x86_64")]
-    assert_packs::<F, ifma254::memory::Element<F>>(|it| it.words()[3] <= top);
-    assert_packs::<F, fma254::memory::Element<F>>(|it| {
-        it.words()[3].abs_diff(fma254::memory::OFFSET[3]) <= top / 2 + 1
+    assert_packs::<F, ifma::memory::narrow::Element<F>>(|it| it.words()[3] <= top);
+    assert_packs::<F, fma::memory::narrow::Element<F>>(|it| {
+        it.words()[3].abs_diff(fma::memory::narrow::OFFSET[3]) <= top / 2 + 1
     });
 }
 
 #[test]
 fn packing_keeps_the_element_and_reduces_it() {
-    assert_packs::<ark_bls12_381::Fq, Limbs<51>>(|it| it.0[7] <= multiple_of_p::<51>(1)[7]);
-    assert_packs::<ark_bls12_381::Fq, Limbs<52>>(|it| it.0[7] <= multiple_of_p::<52>(1)[7]);
+    assert_packs::<ark_bls12_381::Fq, fma::memory::wide::Element>(|element| {
+        element.0[5].abs_diff(fma::memory::wide::OFFSET[5]) <= MODULUS[5] / 2 + 1
+    });
+    #[cfg(target_arch = "x86_64")]
+    assert_packs::<ark_bls12_381::Fq, ifma::memory::wide::Element>(|element| {
+        element.0[7] <= ifma::kernel::multiple_of::<blst_fp, 8>(1)[7]
+    });
     assert_packs_254::<ark_bn254::Fq>();
     assert_packs_254::<ark_bn254::Fr>();
     assert_packs_254::<ark_bls12_381::Fr>();
 }
 
-/// The element with the given limbs, which need not be reduced: Σ limb · 2^(BITS · i), in the
-/// Montgomery form of [`Limbs`].
-fn element_of<const BITS: u32>(limbs: &Limbs<BITS>) -> blst_fp {
-    let shift = Limbs::<BITS>([0, 1, 0, 0, 0, 0, 0, 0])
-        .unpack()
-        .mul(&Limbs::<BITS>([1, 0, 0, 0, 0, 0, 0, 0]).unpack().invert());
-    limbs.0.iter().rev().fold(blst_fp::ZERO, |sum, limb| {
-        sum.mul(&shift).add(&Limbs::<BITS>([*limb, 0, 0, 0, 0, 0, 0, 0]).unpack())
-    })
-}
-
-/// Multiplies limbs that are as large as possible. They do not occur in random elements.
-fn assert_full_limbs_multiply<const BITS: u32, S: Simd<Element = Limbs<BITS>>>(simd: S) {
-    let mask = (1 << BITS) - 1;
-    // Full limbs below p, 16 p and 120 p, which are as large as the bounds for products of two
-    // allow.
-    let full = [1, 16, 120].map(|multiple| {
-        Limbs([mask, mask, mask, mask, mask, mask, mask, multiple_of_p::<BITS>(multiple)[7] - 1])
-    });
-    let sparse = Limbs([mask, 0, mask, 0, mask, 0, mask, 0]);
-    let low = Limbs([mask, 0, 0, 0, 0, 0, 0, 0]);
-    let values = [
-        full[0],
-        sparse,
-        full[1],
-        Limbs([0, 0, 0, 0, 0, 0, mask, 1]),
-        full[2],
-        low,
-        sparse,
-        full[2],
-    ];
-    let elements = values.each_ref().map(element_of);
+/// Limbs at the ends of their range do not occur in random elements. The kernels see the Montgomery
+/// form, with limbs of 48 bits that have signs, or of 52 bits that have none.
+fn assert_extreme_limbs_multiply<S: Simd<Element: Packed<Field = blst_fp>>>(simd: S) {
+    let two = ark_bls12_381::Fq::from(2);
+    let repeated = |bits: u64, limb: ark_bls12_381::Fq| {
+        let number: ark_bls12_381::Fq = (0..7).map(|i| limb * two.pow([bits * i])).sum();
+        number / two.pow([8 * bits])
+    };
+    let half = two.pow([47]);
+    let one = ark_bls12_381::Fq::ONE;
+    let signed = [half, half - one, one].map(|limb| repeated(48, limb));
+    let [a, b, c] = signed;
+    let values = [a, -a, b, -b, c, -c, repeated(52, two.pow([52]) - one), repeated(52, one)];
     for shift in 0..8 {
-        let mut others = values;
-        others.rotate_left(shift);
-        let other_elements = others.each_ref().map(element_of);
-        let (a, b) = (simd.gather(values.each_ref()), simd.gather(others.each_ref()));
-        let product = simd.mul(&a, &b);
-        assert_eq!(scattered(simd, &product), zip(&elements, &other_elements, |x, y| x.mul(y)));
-        let sum = simd.mul_add(&a, &b, &b, &b);
-        let expected = zip(&elements, &other_elements, |x, y| x.mul(y).add(&y.square()));
+        let others = from_fn(|i| values[(i + shift) % 8]);
+        let difference = simd.sub::<2>(&gathered(simd, values), &gathered(simd, others));
+        let expected = from_fn(|i| (values[i] - others[i]).square().double().ours());
+        let sum = simd.mul_add(&difference, &difference, &difference, &difference);
         assert_eq!(scattered(simd, &sum), expected);
-        assert_bounded(simd, &product);
-        assert_bounded(simd, &sum);
     }
 }
 
-/// Reduces numbers at which the quotient changes: n p - 1, n p and n p + 1. The estimated quotient
-/// must not be too large.
-fn assert_reduces_at_multiples<const BITS: u32, S: Simd<Element = Limbs<BITS>>>(simd: S) {
-    let unit = Limbs::<BITS>([1, 0, 0, 0, 0, 0, 0, 0]).unpack();
+/// With IFMA, these numbers are n p - 1, n p and n p + 1, at which the quotient changes.
+fn assert_reduces_at_multiples<S: Simd<Element: Packed<Field = blst_fp>>>(simd: S) {
+    let unit = ark_bls12_381::Fq::from(2).pow([8 * 52]).inverse().unwrap();
+    let elements = from_fn(|i| if i % 2 == 0 { unit } else { ark_bls12_381::Fq::ZERO });
+    let (modulus, offsets) = (simd.sub::<1>(&S::ZERO, &S::ZERO), gathered(simd, elements));
+    let mut multiple = S::ZERO;
     for n in 1..1000 {
-        let [mut below, at, mut above] = [multiple_of_p::<BITS>(n); 3];
-        // Adding or subtracting 1 neither carries nor borrows, because the lowest limb of these
-        // multiples is never at an end of its range.
-        assert!(at[0] > 0 && at[0] < (1 << BITS) - 1);
-        below[0] -= 1;
-        above[0] += 1;
-        let numbers = [below, at, above, below, at, above, below, at].map(Limbs);
-        let reduced = simd.weakly_reduced(&simd.gather(numbers.each_ref()));
-        assert_bounded(simd, &reduced);
-        let expected = [unit.neg(), blst_fp::ZERO, unit];
-        assert_eq!(scattered(simd, &reduced), from_fn(|i| expected[i % 3]), "{n} p");
+        multiple = simd.add(&multiple, &modulus);
+        let above = simd.weakly_reduced(&simd.add(&multiple, &offsets));
+        let below = simd.weakly_reduced(&simd.sub::<0>(&multiple, &offsets));
+        assert_eq!(scattered(simd, &above), elements.map(|element| element.ours()), "{n} p");
+        assert_eq!(scattered(simd, &below), elements.map(|element| (-element).ours()), "{n} p");
     }
 }
 
-fn assert_zero_has_no_inverse<const BITS: u32, S: Simd<Element = Limbs<BITS>>>(simd: S) {
-    for zero in [Limbs::BLANK, Limbs(multiple_of_p::<BITS>(1))] {
-        assert!(simd.inverses(&simd.splat(&zero)).is_none());
+/// A difference of equal elements may be a multiple of the modulus.
+fn assert_zero_has_no_inverse<S: Simd>(simd: S) {
+    let one = simd.splat(&Packed::pack(&BaseField::ONE));
+    for zero in [S::ZERO, simd.sub::<1>(&one, &one)] {
+        assert!(simd.inverses(&zero).is_none());
     }
+}
+
+fn assert_381_is_arkworks<S: Simd<Element: Packed<Field = blst_fp>>>(simd: S) {
+    // This enlarges the factors of IFMA, which has the room.
+    assert_is_arkworks::<ark_bls12_381::Fq, _>(simd, |factor| simd.sub::<170>(factor, &S::ZERO));
+    assert_inverts::<ark_bls12_381::Fq, _>(simd);
+    assert_extreme_limbs_multiply(simd);
+    assert_reduces_at_multiples(simd);
+    assert_zero_has_no_inverse(simd);
 }
 
 macro_rules! assert_254_is_arkworks {
@@ -238,86 +208,46 @@ macro_rules! assert_254_is_arkworks {
     };
 }
 
-#[test]
-#[cfg(target_arch = "x86_64")]
-#[ignore = "needs AVX-512"]
-fn with_avx512_products_are_those_of_arkworks() {
-    assert_254_is_arkworks!(fma254::Fma254::detect_avx512());
-}
-
-#[test]
-#[cfg(target_arch = "aarch64")]
-fn neon_computes_what_arkworks_does() {
-    assert_254_is_arkworks!(fma254::Fma254::detect());
-}
-
-macro_rules! kernel_tests {
-    ($module:ident, $simd:ty, $simd254:ty, $bits:literal, $needs:literal) => {
-        mod $module {
-            use super::*;
-
-            fn simd() -> $simd {
-                <$simd>::detect().expect($needs)
-            }
-
-            #[test]
-            #[ignore = $needs]
-            fn fields_of_381_bits_compute_what_arkworks_does() {
-                let simd = simd();
-                // Factors are nearly as large as a sum of two products allows.
-                let enlarged = |it: &_| simd.sub::<170>(it, &<$simd>::ZERO);
-                assert_is_arkworks::<ark_bls12_381::Fq, _>(simd, enlarged);
-                assert_inverts::<ark_bls12_381::Fq, _>(simd);
-            }
-
-            #[test]
-            #[ignore = $needs]
-            fn fields_of_254_and_255_bits_compute_what_arkworks_does() {
-                assert_254_is_arkworks!(<$simd254>::detect());
-            }
-
-            #[test]
-            #[ignore = $needs]
-            fn multiples_of_the_modulus_are_taken_away_wherever_a_quotient_changes() {
-                assert_reduces_at_multiples::<$bits, _>(simd());
-            }
-
-            #[test]
-            #[ignore = $needs]
-            fn full_limbs_multiply_as_in_blst() {
-                assert_full_limbs_multiply::<$bits, _>(simd());
-            }
-
-            #[test]
-            #[ignore = $needs]
-            fn zero_has_no_inverse_whether_it_is_written_as_zero_or_as_the_modulus() {
-                assert_zero_has_no_inverse::<$bits, _>(simd());
-            }
-
-            pub(super) fn all() {
-                fields_of_381_bits_compute_what_arkworks_does();
-                fields_of_254_and_255_bits_compute_what_arkworks_does();
-                multiples_of_the_modulus_are_taken_away_wherever_a_quotient_changes();
-                full_limbs_multiply_as_in_blst();
-                zero_has_no_inverse_whether_it_is_written_as_zero_or_as_the_modulus();
-            }
+/// Defines the test of a kernel in all fields.
+macro_rules! kernel_test {
+    ($(#[$attribute:meta])* $name:ident, $wide:ty, $narrow:ty, $detect:ident) => {
+        #[test]
+        $(#[$attribute])*
+        fn $name() {
+            assert_381_is_arkworks(<$wide>::$detect().unwrap());
+            assert_254_is_arkworks!(<$narrow>::$detect());
         }
     };
 }
 
 #[cfg(target_arch = "x86_64")]
-kernel_tests!(with_avx2, fma::Fma, fma254::Fma254<_>, 51, "needs AVX2 and FMA");
+kernel_test! {
+    #[ignore = "needs AVX2 and FMA"]
+    with_avx2_operations_are_those_of_arkworks, fma::Fma381, fma::Fma254<_>, detect
+}
 #[cfg(target_arch = "x86_64")]
-kernel_tests!(with_ifma, ifma::Ifma, ifma254::Ifma254<_>, 52, "needs AVX-512 IFMA");
+kernel_test! {
+    #[ignore = "needs AVX-512"]
+    with_avx512_operations_are_those_of_arkworks, fma::Fma381, fma::Fma254<_>, detect_avx512
+}
+#[cfg(target_arch = "x86_64")]
+kernel_test! {
+    #[ignore = "needs AVX-512 IFMA"]
+    with_ifma_operations_are_those_of_arkworks, ifma::Ifma381, ifma::Ifma254<_>, detect
+}
+#[cfg(target_arch = "aarch64")]
+kernel_test!(neon_computes_what_arkworks_does, fma::Fma381, fma::Fma254<_>, detect);
 
 #[test]
 #[cfg(target_arch = "x86_64")]
 fn the_fastest_kernels_of_this_processor_pass_their_tests() {
-    if ifma::Ifma::detect().is_some() {
-        with_ifma::all();
-    } else if fma::Fma::detect().is_some() {
-        with_avx2::all();
+    if ifma::Ifma381::detect().is_some() {
+        with_ifma_operations_are_those_of_arkworks();
+    } else if fma::Fma381::detect_avx512().is_some() {
+        with_avx512_operations_are_those_of_arkworks();
+    } else if fma::Fma381::detect().is_some() {
+        with_avx2_operations_are_those_of_arkworks();
     } else {
-        assert!(fma254::Fma254::<ark_bn254::Fq>::detect().is_none());
+        assert!(fma::Fma254::<ark_bn254::Fq>::detect().is_none());
     }
 }

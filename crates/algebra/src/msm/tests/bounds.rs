@@ -6,7 +6,7 @@ use crate::curve::{Affine, Curve, bls12_381, bn254};
 use crate::field::BaseField;
 use crate::msm::adder::{Adder, Operand, Pair, RUN_MAX, Run};
 use crate::msm::vector::Vectorised;
-use crate::simd::bounds::{Fma, Fma254, Ifma, Ifma254, WorstCase};
+use crate::simd::bounds::{Fma254, Fma381, Ifma254, Ifma381, WorstCase};
 
 /// Sums have the bounds of packed points. By induction, this covers sums of sums. `before`
 /// runs before each batch.
@@ -50,7 +50,7 @@ macro_rules! both_groups {
     };
 }
 
-both_groups!(avx2_has_room_on_bls12_381, bls12_381, Fma);
-both_groups!(ifma_has_room_on_bls12_381, bls12_381, Ifma);
+both_groups!(avx2_has_room_on_bls12_381, bls12_381, Fma381);
+both_groups!(ifma_has_room_on_bls12_381, bls12_381, Ifma381);
 both_groups!(avx2_has_room_on_bn254, bn254, Fma254<Fq>);
 both_groups!(ifma_has_room_on_bn254, bn254, Ifma254<Fq>);

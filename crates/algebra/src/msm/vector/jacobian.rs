@@ -129,12 +129,11 @@ impl<S: Simd, const K: usize> Products<'_, S, K> {
 /// Replaces a point by −2 times itself. The sign saves a subtraction.
 #[inline(always)]
 fn double_and_negate<S: Simd>(simd: S, Jacobian { x, w, z }: &mut Jacobian<S::Lanes>) {
-    let [mut xx, mut square] = [S::ZERO; 2];
-    simd.set_square(&mut xx, x);
-    let ww = square_as_factor(simd, w);
+    let xx = simd.loose_square(x);
+    let ww = simd.square(w);
     // −3x².
     let rise = simd.weakly_reduced(&simd.sub_twice::<6>(&S::ZERO, &xx, &xx));
-    simd.set_square(&mut square, &rise);
+    let square = simd.loose_square(&rise);
     let scaled = simd.mul(x, &ww);
     simd.mul_assign(z, w);
     *x = simd.weakly_reduced(&simd.sub_twice::<6>(&square, &scaled, &S::ZERO));
@@ -149,16 +148,15 @@ fn plus<S: Simd>(
     x: &S::Lanes,
     y: &S::Lanes,
 ) -> Jacobian<S::Lanes> {
-    let zz = square_as_factor(simd, &sum.z);
+    let zz = simd.square(&sum.z);
     let yz = simd.mul(y, &sum.z);
     let other_x = simd.mul(x, &zz);
     let other_y = simd.mul(&yz, &zz);
     let h = simd.sub::<2>(&other_x, &sum.x);
     let run = simd.weakly_reduced(&simd.add(&h, &h));
-    let i = square_as_factor(simd, &run);
+    let i = simd.square(&run);
     let fall = simd.weakly_reduced(&simd.sub_twice::<6>(&sum.w, &other_y, &S::ZERO));
-    let mut square = S::ZERO;
-    simd.set_square(&mut square, &fall);
+    let square = simd.loose_square(&fall);
     let j = simd.mul(&h, &i);
     let v = simd.mul(&sum.x, &i);
     let x = simd.weakly_reduced(&simd.sub_twice::<6>(&square, &v, &j));
@@ -166,14 +164,6 @@ fn plus<S: Simd>(
     let z = simd.mul(&sum.z, &run);
     let w = simd.weakly_reduced(&simd.sub_twice::<6>(&S::ZERO, &negated_y, &S::ZERO));
     Jacobian { x, w, z }
-}
-
-/// A square that can be multiplied. The addition propagates its carries.
-#[inline(always)]
-fn square_as_factor<S: Simd>(simd: S, a: &S::Lanes) -> S::Lanes {
-    let mut square = S::ZERO;
-    simd.set_square(&mut square, a);
-    simd.add(&square, &S::ZERO)
 }
 
 /// Replaces the points in the lanes that `mask` selects. It nearly always selects all.
@@ -197,7 +187,7 @@ mod tests {
 
     use super::*;
     use crate::curve::{Affine, bls12_381, bn254};
-    use crate::simd::bounds::{Fma, Fma254, Ifma, Ifma254, WorstCase};
+    use crate::simd::bounds::{Fma254, Fma381, Ifma254, Ifma381, WorstCase};
 
     /// Two points have digits that are zero, so that the first group takes every path.
     fn assert_products_keep_the_bounds<C: Curve, A: Multiplier<C, Point: PartialEq>>(adder: A) {
@@ -222,6 +212,6 @@ mod tests {
                 });
             )*};
         }
-        check!(bls12_381, Fma; bls12_381, Ifma; bn254, Fma254<Fq>; bn254, Ifma254<Fq>;);
+        check!(bls12_381, Fma381; bls12_381, Ifma381; bn254, Fma254<Fq>; bn254, Ifma254<Fq>;);
     }
 }

@@ -6,8 +6,8 @@
 //!
 //! Lanes with equal or opposite points are left to scalar code (`collisions`).
 //!
-//! The bounds in the comments are those of BLS12-381. Products on BN254 can be larger, because its
-//! kernels have fewer spare bits. `msm/tests/bounds.rs` checks both.
+//! The bounds in the comments are those of IFMA on BLS12-381. Products can be larger in the other
+//! cases, which have fewer spare bits. `msm/tests/bounds.rs` checks all of them.
 
 mod collisions;
 mod images;
@@ -47,8 +47,9 @@ pub(crate) struct Vectorised<S, const K: usize>(pub S);
 /// An affine point. Its coordinates are below 1.001 p, but y may be up to 2 p if it was negated.
 /// Infinity has a blank y, which no other point has.
 #[derive(Clone, Copy, PartialEq, Debug)]
-#[repr(C, align(64))]
-pub(crate) struct PackedPoint<E, const K: usize> {
+#[repr(C)]
+pub(crate) struct PackedPoint<E: Packed, const K: usize> {
+    alignment: [E::Alignment; 0],
     x: [E; K],
     y: [E; K],
 }
@@ -61,7 +62,7 @@ impl<E: Packed, const K: usize> PackedPoint<E, K> {
 
 impl<E: Packed, const K: usize> Default for PackedPoint<E, K> {
     fn default() -> Self {
-        PackedPoint { x: [E::default(); K], y: [E::default(); K] }
+        PackedPoint { alignment: [], x: [E::default(); K], y: [E::default(); K] }
     }
 }
 
@@ -126,7 +127,7 @@ where
     type Scratch = Steps<S, K>;
 
     const INFINITY: Self::Point =
-        PackedPoint { x: [S::Element::BLANK; K], y: [S::Element::BLANK; K] };
+        PackedPoint { alignment: [], x: [S::Element::BLANK; K], y: [S::Element::BLANK; K] };
     const BATCH: usize = BATCH_IN_G1 / K;
     const SCRATCH_BYTES: usize = <Self as Adder<C>>::BATCH / LANES * size_of::<Step<S::Lanes, K>>()
         + <Self as Adder<C>>::BATCH * RUN_MAX * size_of::<Operand>()
@@ -155,7 +156,7 @@ where
     }
 
     fn neg(point: &Self::Point) -> Self::Point {
-        PackedPoint { x: point.x, y: std::array::from_fn(|k| point.y[k].negated()) }
+        PackedPoint { alignment: [], x: point.x, y: std::array::from_fn(|k| point.y[k].negated()) }
     }
 
     fn multiply_x(self, points: &mut [Self::Point], factor: &Prime<S>) -> bool {

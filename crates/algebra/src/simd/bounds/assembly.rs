@@ -44,6 +44,7 @@ impl Machine {
     /// # Safety
     /// As for the real assembly: each address in the text must be valid and aligned.
     pub(super) unsafe fn run(&mut self) {
+        let bits = self.operands["{bits}"] as u64;
         for line in self.texts.iter().flat_map(|text| text.lines()) {
             let (instruction, operands) = line.split_once(' ').unwrap();
             let operands: Vec<_> = operands.split(", ").collect();
@@ -55,16 +56,14 @@ impl Machine {
             let result = match instruction {
                 "vmovapd" | "vmovdqa" => read(1),
                 "vfmadd231pd" => _mm256_fmadd_pd(read(1), read(2), read(0)),
-                "vfmsub231pd" => _mm256_fmsub_pd(read(1), read(2), read(0)),
                 "vfmadd132pd" => _mm256_fmadd_pd(read(0), read(2), read(1)),
-                "vfmadd213pd" => mul_cancel(read(0), read(1), read(2)),
-                "vmulpd" => _mm256_fmadd_pd(read(1), read(2), _mm256_setzero_si256()),
+                "vfmadd213pd" => mul_cancel(read(0), read(1), read(2), bits),
+                "vmulpd" => _mm256_fmadd_pd(read(1), read(2), Register::default()),
                 "vaddpd" => _mm256_add_pd(read(1), read(2)),
                 "vsubpd" => _mm256_sub_pd(read(1), read(2)),
                 "vpaddq" => _mm256_add_epi64(read(1), read(2)),
                 "vpand" => _mm256_and_si256(read(1), read(2)),
-                "vpor" => _mm256_or_si256(read(1), read(2)),
-                "vpsrlq" if operands[2] == "51" => _mm256_srli_epi64::<51>(read(1)),
+                "vpsrlq" if operands[2] == "{bits}" => read(1).unsigned(64).high_bits(bits).into(),
                 _ => unimplemented!("{line}"),
             };
             match self.address(operands[0]) {

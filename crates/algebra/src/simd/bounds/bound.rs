@@ -47,8 +47,9 @@ impl Bound {
     /// What `scattered` and `unpack` take.
     pub(super) fn storable<S: Kernel>() -> Self {
         let p = modulus::<S>();
+        let magnitude_bits = 64 * S::MODULUS.len() as u64 - 1;
         Self::carried::<S>(match S::IS_SIGNED {
-            true => Range::around_zero((power(255) - power(top::<S>())).min(p * 3 / 2)),
+            true => Range::around_zero((power(magnitude_bits) - power(top::<S>())).min(p * 3 / 2)),
             false => Range::new(0, p * 2),
         })
     }

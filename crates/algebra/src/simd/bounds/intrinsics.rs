@@ -3,39 +3,22 @@
 use super::integer::{Integer, power};
 use super::register::{Float, Register};
 
-pub(super) use super::register::{Register as __m256d, Register as __m256i, Register as __m512i};
-pub(super) use std::convert::{identity as _mm256_castpd_si256, identity as _mm256_castsi256_pd};
-pub(super) use {
-    _mm256_add_epi64 as _mm512_add_epi64, _mm256_and_si256 as _mm512_and_si512,
-    _mm256_set1_epi64x as _mm512_set1_epi64, _mm256_setzero_si256 as _mm512_setzero_si512,
-    _mm256_slli_epi64 as _mm512_slli_epi64, _mm256_sub_epi64 as _mm512_sub_epi64,
-};
+pub(super) use super::register::Register as __m512i;
+pub(super) use {_mm256_add_epi64 as _mm512_add_epi64, _mm256_and_si256 as _mm512_and_si512};
 
-pub(super) fn _mm256_setzero_si256() -> Register {
+pub(super) fn _mm512_setzero_si512() -> Register {
     Register([0; 4])
 }
 
-pub(super) fn _mm256_set1_epi64x(lane: i64) -> Register {
+pub(super) fn _mm512_set1_epi64(lane: i64) -> Register {
     Register([lane as u64; 4])
-}
-
-pub(super) fn _mm256_set1_pd(lane: f64) -> Register {
-    Register([lane.to_bits(); 4])
-}
-
-pub(super) fn _mm256_set_epi64x(d: i64, c: i64, b: i64, a: i64) -> Register {
-    Register([a, b, c, d].map(i64::cast_unsigned))
-}
-
-pub(super) fn _mm256_set_pd(d: f64, c: f64, b: f64, a: f64) -> Register {
-    Register([a, b, c, d].map(f64::to_bits))
 }
 
 pub(super) fn _mm256_add_epi64(a: Register, b: Register) -> Register {
     a.wrapping().plus(1, b.wrapping()).into()
 }
 
-pub(super) fn _mm256_sub_epi64(a: Register, b: Register) -> Register {
+pub(super) fn _mm512_sub_epi64(a: Register, b: Register) -> Register {
     a.wrapping().plus(-1, b.wrapping()).into()
 }
 
@@ -44,17 +27,9 @@ pub(super) fn _mm256_and_si256(a: Register, mask: Register) -> Register {
     let bits = mask.constant().trailing_ones();
     let high = mask.constant() >> bits << bits;
     if high != 0 {
-        _mm256_sub_epi64(a, Register([high; 4])).unsigned(high.trailing_zeros().into());
+        _mm512_sub_epi64(a, Register([high; 4])).unsigned(high.trailing_zeros().into());
     }
     a.signed().low_bits(bits.into()).offset(high.into()).into()
-}
-
-pub(super) fn _mm256_or_si256(a: Register, high: Register) -> Register {
-    a.unsigned(high.constant().trailing_zeros().into()).offset(high.constant().into()).into()
-}
-
-pub(super) fn _mm256_slli_epi64<const BY: u64>(a: Register) -> Register {
-    a.wrapping().scaled(power(BY)).into()
 }
 
 pub(super) fn _mm256_srli_epi64<const BY: i32>(a: Register) -> Register {
@@ -67,10 +42,6 @@ pub(super) fn _mm512_srli_epi64<const BY: u32>(a: Register) -> Register {
 
 pub(super) fn _mm512_srai_epi64<const BY: u32>(a: Register) -> Register {
     a.signed().high_bits(BY.into()).into()
-}
-
-pub(super) fn _mm256_mul_epu32(a: Register, b: Register) -> Register {
-    a.wrapping().low_bits(32).times(b.unsigned(32)).into()
 }
 
 /// Upper bits of `a` do no harm here. Montgomery's reduction relies on that.
@@ -92,10 +63,6 @@ pub(super) fn _mm512_mask_blend_epi64(mask: u8, a: Register, b: Register) -> Reg
     if mask == 0 { a } else { b }
 }
 
-pub(super) fn _mm256_blendv_epi8(a: Register, b: Register, mask: Register) -> Register {
-    if mask.constant() == 0 { a } else { b }
-}
-
 pub(super) fn _mm256_xor_pd(a: Register, sign: Register) -> Register {
     assert_eq!(sign.constant() << 1, 0);
     if sign.constant() == 0 { a } else { _mm256_sub_pd(sign, a) }
@@ -113,16 +80,12 @@ pub(super) fn _mm256_fmadd_pd(a: Register, b: Register, c: Register) -> Register
     a.float().times(b.float()).plus(1, c.float()).into()
 }
 
-pub(super) fn _mm256_fmsub_pd(a: Register, b: Register, c: Register) -> Register {
-    a.float().times(b.float()).plus(-1, c.float()).into()
-}
-
-/// `a · b + c`, whose lowest 51 bits cancel. So it is exact if it has at most 53 more.
-pub(super) fn mul_cancel(a: Register, b: Register, c: Register) -> Register {
+/// `a · b + c`, whose lowest `bits` cancel. So it is exact if it has at most 53 more.
+pub(super) fn mul_cancel(a: Register, b: Register, c: Register, bits: u64) -> Register {
     let sum = a.float().times(b.float()).plus_exactly(1, c.float());
     let range = sum.0.range();
-    assert!(range.magnitude() <= power(51 + 53), "{range:?} is rounded");
-    assert!(range.min < range.max || range.min.trailing_zeros().is_none_or(|zeros| zeros >= 51));
+    assert!(range.magnitude() <= power(bits + 53), "{range:?} is rounded");
+    assert!(range.min < range.max || range.min.trailing_zeros().is_none_or(|zeros| zeros >= bits));
     sum.into()
 }
 
@@ -133,12 +96,6 @@ pub(super) fn other_lane(a: Register) -> Register {
 }
 
 // Only `rotated` names the rest. It changes no bound, so it is never called.
-pub(super) use _mm256_alignr_epi8 as _mm256_permute2x128_si256;
-
-pub(super) fn _mm256_alignr_epi8<const ORDER: i32>(_: Register, _: Register) -> Register {
-    unreachable!()
-}
-
 pub(super) fn _mm512_permutexvar_epi64(_: Register, _: Register) -> Register {
     unreachable!()
 }

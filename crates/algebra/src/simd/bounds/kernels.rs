@@ -1,4 +1,4 @@
-//! The source of the four kernels, compiled against the model.
+//! The source of both kernels, compiled against the model.
 
 // The kernels' own `unsafe` blocks come with their source. Their reasons hold here, too.
 #![allow(unsafe_code)]
@@ -7,9 +7,10 @@
 use std::cell::RefCell;
 
 use super::register::Register;
-use crate::simd::{Lazy, Simd, Work, packed, simd_by_kernel};
+use crate::simd::{Lazy, Limbed, NARROW, Simd, WIDE, Work};
 
-pub(crate) use self::{fma::Fma, fma254::Fma254, ifma::Ifma, ifma254::Ifma254};
+pub(crate) use self::fma::{Fma254, Fma381};
+pub(crate) use self::ifma::{Ifma254, Ifma381};
 
 pub(crate) trait Kernel: Simd + 'static {
     const NEW: Self;
@@ -30,24 +31,24 @@ thread_local! {
 
 /// Replaces a kernel's loads and stores. They only move bits, which the model cannot follow.
 macro_rules! memory {
-    ($($lanes:ident)::*, $registers:ident, $stored:ty $(, $kept:item)?) => {
+    ($kernel:ident, $zero:expr, $registers:ident) => {
         mod memory {
-            use super::super::MEMORY;
-            use super::$($lanes)::*;
-            $($kept)?
+            use super::super::{MEMORY, NARROW, Register};
+            use super::Lanes;
+            pub(super) use crate::simd::$kernel::memory::{Stored, narrow, wide};
 
-            pub(super) fn gather(_: [&$stored; 8]) -> Lanes {
-                let mut lanes = Lanes::default();
+            pub(super) fn gather<E, const L: usize>(_: [&E; 8]) -> Lanes<L> {
+                let mut lanes: Lanes<L> = $zero;
                 lanes.$registers().copy_from_slice(&MEMORY.take());
                 lanes
             }
 
-            pub(super) fn scattered(lanes: &Lanes) -> [$stored; 8] {
+            pub(super) fn scattered<E: Stored<L>, const L: usize>(lanes: &Lanes<L>) -> [E; 8] {
                 MEMORY.set({ *lanes }.$registers().to_vec());
-                Default::default()
+                [E::BLANK; 8]
             }
 
-            pub(super) fn transpose(_: &mut [Lanes; 8]) {
+            pub(super) fn transpose(_: &mut [Lanes<NARROW>; 8]) {
                 unreachable!()
             }
         }
@@ -56,43 +57,11 @@ macro_rules! memory {
 
 mod fma {
     zkpnet_test_recompile::recompile!("src/simd/fma/mod.rs");
-    memory!(kernel::Lanes, as_flattened_mut, super::Packed);
-
-    impl super::Kernel for Fma {
-        const NEW: Self = Self(());
-        const MODULUS: &[u64] = &crate::field::bls12_381::MODULUS;
-        const LIMBS: usize = 8;
-        const LIMB_BITS: u64 = 51;
-
-        fn registers(lanes: &mut Self::Lanes) -> &mut [super::Register] {
-            lanes.as_flattened_mut()
-        }
-    }
-}
-
-mod ifma {
-    zkpnet_test_recompile::recompile!("src/simd/ifma/mod.rs");
-    memory!(kernel::Lanes, as_mut_slice, super::Packed);
-
-    impl super::Kernel for Ifma {
-        const NEW: Self = Self(());
-        const MODULUS: &[u64] = &crate::field::bls12_381::MODULUS;
-        const LIMBS: usize = 8;
-        const LIMB_BITS: u64 = 52;
-
-        fn registers(lanes: &mut Self::Lanes) -> &mut [super::Register] {
-            lanes
-        }
-    }
-}
-
-mod fma254 {
-    zkpnet_test_recompile::recompile!("src/simd/fma254/mod.rs");
-    memory!(Lanes, as_flattened_mut, [u64; 4], pub(super) use crate::simd::fma254::memory::*;);
+    memory!(fma, [[Register::default(); L]; 2], as_flattened_mut);
 
     /// Stands for the vectors of every instruction set, whose operations round alike.
     mod arch {
-        use super::{Constants, Formula, Half, Lanes, halves, vector::Vector};
+        use super::{Constants, Formula, Half, Lanes, halves, limb_bits, vector::Vector};
         use crate::simd::bounds::intrinsics::*;
         pub(super) use crate::simd::bounds::register::Register as Quad;
 
@@ -110,12 +79,12 @@ mod fma254 {
 
             /// One half is that of AVX2's assembly, and the other that of the steps for NEON,
             /// WebAssembly and AVX-512. A bound covers both halves.
-            pub(super) unsafe fn write<const N: usize>(
+            pub(super) unsafe fn write<const N: usize, const L: usize>(
                 self,
-                out: *mut Lanes,
-                formula: impl Formula<N>,
-                factors: [*const Lanes; N],
-                constants: &Constants,
+                out: *mut Lanes<L>,
+                formula: impl Formula<N, L>,
+                factors: [*const Lanes<L>; N],
+                constants: &Constants<L>,
             ) {
                 // SAFETY: the caller guarantees the pointers.
                 unsafe {
@@ -148,27 +117,34 @@ mod fma254 {
                 *number
             }
 
-            fn load(halves: &[Half], limb: usize) -> Self {
+            fn load<const L: usize>(halves: &[Half<L>], limb: usize) -> Self {
                 halves[0][limb]
+            }
+
+            fn mul_cancel<const L: usize>(self, factor: Self, addend: Self) -> Self {
+                mul_cancel(self, factor, addend, limb_bits(L).into())
             }
 
             operations! {
                 add(other) = _mm256_add_pd;
                 sub(other) = _mm256_sub_pd;
                 mul_add(factor, addend) = _mm256_fmadd_pd;
-                mul_cancel(factor, addend) = mul_cancel;
                 add_bits(other) = _mm256_add_epi64;
                 and(mask) = _mm256_and_si256;
-                carry() = _mm256_srli_epi64::<51>;
+                above_48_bits() = _mm256_srli_epi64::<48>;
+                above_51_bits() = _mm256_srli_epi64::<51>;
             }
         }
     }
 
-    impl<F: Prime254> super::Kernel for Fma254<F> {
+    impl<F: Limbed<L>, E: Stored<L, Field = F> + 'static, const L: usize> super::Kernel for Fma<E, L>
+    where
+        Self: Simd<Lanes = Lanes<L>>,
+    {
         const NEW: Self = Self(Multiplier, PhantomData);
-        const MODULUS: &[u64] = &F::MODULUS;
-        const LIMBS: usize = 5;
-        const LIMB_BITS: u64 = 51;
+        const MODULUS: &[u64] = F::WORDS;
+        const LIMBS: usize = L;
+        const LIMB_BITS: u64 = limb_bits(L) as u64;
         const IS_SIGNED: bool = true;
 
         fn registers(lanes: &mut Self::Lanes) -> &mut [super::Register] {
@@ -177,14 +153,14 @@ mod fma254 {
     }
 }
 
-mod ifma254 {
-    zkpnet_test_recompile::recompile!("src/simd/ifma254/mod.rs");
-    memory!(kernel::Lanes, as_mut_slice, [u64; 4], pub(super) use crate::simd::ifma254::memory::*;);
+mod ifma {
+    zkpnet_test_recompile::recompile!("src/simd/ifma/mod.rs");
+    memory!(ifma, [Register::default(); L], as_mut_slice);
 
-    impl<F: Prime254> super::Kernel for Ifma254<F> {
+    impl<F: Limbed<L>, E: Stored<L, Field = F> + 'static, const L: usize> super::Kernel for Ifma<E, L> {
         const NEW: Self = Self(PhantomData);
-        const MODULUS: &[u64] = &F::MODULUS;
-        const LIMBS: usize = 5;
+        const MODULUS: &[u64] = F::WORDS;
+        const LIMBS: usize = L;
         const LIMB_BITS: u64 = 52;
 
         fn registers(lanes: &mut Self::Lanes) -> &mut [super::Register] {

@@ -25,5 +25,5 @@ mod register;
 mod tests;
 mod worst;
 
-pub(crate) use kernels::{Fma, Fma254, Ifma, Ifma254, Kernel};
+pub(crate) use kernels::{Fma254, Fma381, Ifma254, Ifma381, Kernel};
 pub(crate) use worst::WorstCase;

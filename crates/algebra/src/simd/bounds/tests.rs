@@ -26,7 +26,9 @@ fn assert_emulates<S: Kernel, F: ark_ff::PrimeField>() {
     let formula = |s: S, it: &mut [S::Lanes]| {
         let (negative, difference) = (s.negate_where::<2>(&it[1], 255), s.sub::<2>(&it[0], &it[1]));
         let products = s.mul_add(&it[0], &negative, &it[1], &it[1]);
-        s.weakly_reduced(&s.sub_twice::<6>(&products, &it[0], &s.mul(&difference, &it[0])))
+        let mut square = S::ZERO;
+        s.set_square(&mut square, &it[0]);
+        s.weakly_reduced(&s.sub_twice::<6>(&products, &square, &s.mul(&difference, &it[0])))
     };
     let worst = Bound::after(&[Bound::reduced::<S>(), Bound::reduced::<S>()], formula);
     let (p, radix) = (modulus::<S>(), power(S::LIMB_BITS * S::LIMBS as u64));
@@ -39,15 +41,15 @@ fn assert_emulates<S: Kernel, F: ark_ff::PrimeField>() {
         let found = Bound::after(&[exactly::<S>(&a), exactly::<S>(&b)], formula);
         found.widened_to::<S>(worst.clone());
         assert_eq!(found.number.min, found.number.max);
-        let error = (found.number.min + 2 * &a) * &radix + &a * &a - &b * &b;
+        let error = found.number.min * &radix + 3 * &a * &a - &b * &b;
         assert_eq!(error % &p, BigInt::ZERO, "{a:x}, {b:x}");
     }
 }
 
 #[test]
 fn single_numbers_give_exact_results_within_the_worst_case() {
-    assert_emulates::<Fma, ark_bls12_381::Fq>();
-    assert_emulates::<Ifma, ark_bls12_381::Fq>();
+    assert_emulates::<Fma381, ark_bls12_381::Fq>();
+    assert_emulates::<Ifma381, ark_bls12_381::Fq>();
     assert_emulates::<Fma254<Fq>, Fq>();
     assert_emulates::<Ifma254<Fq>, Fq>();
     assert_emulates::<Fma254<Fr>, Fr>();
@@ -70,7 +72,7 @@ fn a_factor_without_its_carries_is_noticed() {
 #[test]
 #[should_panic = "overflows"]
 fn a_factor_that_may_be_negative_is_noticed() {
-    square::<Fma>(|s, it| s.sub::<1>(&it[0], &it[1]));
+    square::<Ifma381>(|s, it| s.sub::<1>(&it[0], &it[1]));
 }
 
 #[test]

@@ -243,6 +243,7 @@ impl<S: Kernel> zeroize::DefaultIsZeroes for Stored<S> {}
 
 impl<S: Kernel> Packed for Stored<S> {
     type Field = <S::Element as Packed>::Field;
+    type Alignment = ();
 
     const BLANK: Self = Stored(Known(0), PhantomData);
 

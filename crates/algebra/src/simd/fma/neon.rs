@@ -22,14 +22,14 @@ impl Multiplier {
     }
 
     /// # Safety
-    /// As for [`Fma254::write`](super::Fma254::write).
+    /// As for [`Fma::write`](super::Fma::write).
     #[inline(never)]
-    pub(super) unsafe fn write<const N: usize>(
+    pub(super) unsafe fn write<const N: usize, const L: usize>(
         self,
-        out: *mut Lanes,
-        formula: impl Formula<N>,
-        factors: [*const Lanes; N],
-        constants: &Constants,
+        out: *mut Lanes<L>,
+        formula: impl Formula<N, L>,
+        factors: [*const Lanes<L>; N],
+        constants: &Constants<L>,
     ) {
         for half in 0..2 {
             // Otherwise the compiler copies all constants to the stack before the loop.
@@ -88,7 +88,7 @@ impl Vector for Quad {
     }
 
     #[inline(always)]
-    fn load(halves: &[Half], limb: usize) -> Self {
+    fn load<const L: usize>(halves: &[Half<L>], limb: usize) -> Self {
         halves[0][limb]
     }
 
@@ -102,7 +102,8 @@ impl Vector for Quad {
         sub(other) = vsubq_f64;
         add_bits(other) = vaddq_u64;
         and(mask) = vandq_u64;
-        carry() = vshrq_n_u64::<51>;
+        above_48_bits() = vshrq_n_u64::<48>;
+        above_51_bits() = vshrq_n_u64::<51>;
         pinned() = pinned;
     }
 }

@@ -14,7 +14,7 @@ use std::mem::MaybeUninit;
 use super::constants::Constants;
 use super::product::Formula;
 use super::vector::Vector;
-use super::{Half, LIMBS, Lanes};
+use super::{Half, Lanes};
 
 /// The instructions of the products.
 #[derive(Clone, Copy, Debug)]
@@ -34,22 +34,22 @@ impl Multiplier {
     }
 
     /// # Safety
-    /// As for [`Fma254::write`](super::Fma254::write).
+    /// As for [`Fma::write`](super::Fma::write).
     #[inline(never)]
     #[target_feature(enable = "relaxed-simd")]
-    pub(super) unsafe fn write<const N: usize>(
+    pub(super) unsafe fn write<const N: usize, const L: usize>(
         self,
-        out: *mut Lanes,
-        formula: impl Formula<N>,
-        factors: [*const Lanes; N],
-        constants: &Constants,
+        out: *mut Lanes<L>,
+        formula: impl Formula<N, L>,
+        factors: [*const Lanes<L>; N],
+        constants: &Constants<L>,
     ) {
         // Engines have too few registers for more than two lanes at a time.
         for pair in 0..4 {
             let (half, side) = (pair / 2, pair % 2);
             // Engines load a vector faster than they build a constant one.
             let (formula, constants) = black_box((formula, constants));
-            let mut own = [[[Quad::splat(0.0); LIMBS]]; N];
+            let mut own = [[[Quad::splat(0.0); L]]; N];
             for ([own], factor) in own.iter_mut().zip(factors) {
                 for (i, limb) in own.iter_mut().enumerate() {
                     // SAFETY: the pointer is valid.
@@ -121,7 +121,8 @@ macro_rules! vector {
             mul_add(factor, addend) = f64x2_relaxed_madd;
             add_bits(other) = u64x2_add;
             and(mask) = v128_and;
-            carry() = |bits| u64x2_shr(bits, 51);
+            above_48_bits() = |bits| u64x2_shr(bits, 48);
+            above_51_bits() = |bits| u64x2_shr(bits, 51);
         }
     };
 }
@@ -135,7 +136,7 @@ impl Vector for Quad {
     }
 
     #[inline(always)]
-    fn load(halves: &[Half], limb: usize) -> Self {
+    fn load<const L: usize>(halves: &[Half<L>], limb: usize) -> Self {
         halves[0][limb]
     }
 }
@@ -151,7 +152,7 @@ impl Vector for Pair {
     }
 
     #[inline(always)]
-    fn load(halves: &[Half], limb: usize) -> Self {
+    fn load<const L: usize>(halves: &[Half<L>], limb: usize) -> Self {
         Pair(halves[0][limb].0[0])
     }
 

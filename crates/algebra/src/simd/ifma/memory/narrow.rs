@@ -1,4 +1,4 @@
-//! Elements in memory, and their conversion to and from lanes.
+//! Elements of 254 and 255 bits in memory.
 
 // Needed for loads from memory, which references keep valid, and to see vectors as numbers.
 #![allow(unsafe_code)]
@@ -12,10 +12,10 @@ use std::marker::PhantomData;
 
 use zeroize::DefaultIsZeroes;
 
-use super::kernel::{LIMBS, Lanes};
+use super::{Lanes, Stored};
 use crate::field::{Prime254, difference, sum};
-use crate::simd::ifma::memory::transposed;
-use crate::simd::packed::Packed;
+use crate::simd::NARROW;
+use crate::simd::packed::{CacheLine, Packed};
 
 /// An element of `F` in 32 bytes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -42,6 +42,7 @@ impl<F> Element<F> {
 
 impl<F: Prime254> Packed for Element<F> {
     type Field = F;
+    type Alignment = CacheLine;
 
     const BLANK: Self = Element([0; 4], PhantomData);
 
@@ -70,42 +71,44 @@ impl<F: Prime254> Packed for Element<F> {
     }
 }
 
-/// Loads eight numbers into lanes.
-#[inline]
-#[target_feature(enable = "avx512f,avx512ifma")]
-pub(crate) fn gather(numbers: [&[u64; 4]; 8]) -> Lanes {
-    let rows: [__m512i; 4] = std::array::from_fn(|row| {
-        // SAFETY: both numbers are valid for reads of 32 bytes.
-        let halves = [row, row + 4]
-            .map(|at| unsafe { _mm256_loadu_si256(std::ptr::from_ref(numbers[at]).cast()) });
-        _mm512_inserti64x4::<1>(_mm512_castsi256_si512(halves[0]), halves[1])
-    });
-    let [a, b, c, d] = transposed_words(&rows);
-    let mask = _mm512_set1_epi64((1 << 52) - 1);
-    let joined = |low: __m512i, high: __m512i| _mm512_and_si512(_mm512_or_si512(low, high), mask);
-    [
-        _mm512_and_si512(a, mask),
-        joined(_mm512_srli_epi64::<52>(a), _mm512_slli_epi64::<12>(b)),
-        joined(_mm512_srli_epi64::<40>(b), _mm512_slli_epi64::<24>(c)),
-        joined(_mm512_srli_epi64::<28>(c), _mm512_slli_epi64::<36>(d)),
-        _mm512_srli_epi64::<16>(d),
-    ]
-}
+impl<F: Prime254> Stored<NARROW> for Element<F> {
+    #[inline]
+    #[target_feature(enable = "avx512f,avx512ifma")]
+    unsafe fn gather(numbers: [&Self; 8]) -> Lanes<NARROW> {
+        let rows: [__m512i; 4] = std::array::from_fn(|row| {
+            // SAFETY: both numbers are valid for reads of 32 bytes.
+            let halves = [row, row + 4]
+                .map(|at| unsafe { _mm256_loadu_si256(std::ptr::from_ref(numbers[at]).cast()) });
+            _mm512_inserti64x4::<1>(_mm512_castsi256_si512(halves[0]), halves[1])
+        });
+        let [a, b, c, d] = transposed_words(&rows);
+        let mask = _mm512_set1_epi64((1 << 52) - 1);
+        let joined =
+            |low: __m512i, high: __m512i| _mm512_and_si512(_mm512_or_si512(low, high), mask);
+        [
+            _mm512_and_si512(a, mask),
+            joined(_mm512_srli_epi64::<52>(a), _mm512_slli_epi64::<12>(b)),
+            joined(_mm512_srli_epi64::<40>(b), _mm512_slli_epi64::<24>(c)),
+            joined(_mm512_srli_epi64::<28>(c), _mm512_slli_epi64::<36>(d)),
+            _mm512_srli_epi64::<16>(d),
+        ]
+    }
 
-/// Converts carried limbs to eight numbers, which must be below 2^256.
-#[inline]
-#[target_feature(enable = "avx512f,avx512ifma")]
-pub(crate) fn scattered(lanes: &Lanes) -> [[u64; 4]; 8] {
-    let [a, b, c, d, e] = *lanes;
-    let rows = transposed_words(&[
-        _mm512_or_si512(a, _mm512_slli_epi64::<52>(b)),
-        _mm512_or_si512(_mm512_srli_epi64::<12>(b), _mm512_slli_epi64::<40>(c)),
-        _mm512_or_si512(_mm512_srli_epi64::<24>(c), _mm512_slli_epi64::<28>(d)),
-        _mm512_or_si512(_mm512_srli_epi64::<36>(d), _mm512_slli_epi64::<16>(e)),
-    ]);
-    // SAFETY: a vector has the size of two numbers, and all bits are valid.
-    let pairs = rows.map(|row| unsafe { std::mem::transmute::<__m512i, [[u64; 4]; 2]>(row) });
-    std::array::from_fn(|lane| pairs[lane % 4][lane / 4])
+    /// The numbers must be below 2^256.
+    #[inline]
+    #[target_feature(enable = "avx512f,avx512ifma")]
+    unsafe fn scattered(lanes: &Lanes<NARROW>) -> [Self; 8] {
+        let [a, b, c, d, e] = *lanes;
+        let rows = transposed_words(&[
+            _mm512_or_si512(a, _mm512_slli_epi64::<52>(b)),
+            _mm512_or_si512(_mm512_srli_epi64::<12>(b), _mm512_slli_epi64::<40>(c)),
+            _mm512_or_si512(_mm512_srli_epi64::<24>(c), _mm512_slli_epi64::<28>(d)),
+            _mm512_or_si512(_mm512_srli_epi64::<36>(d), _mm512_slli_epi64::<16>(e)),
+        ]);
+        // SAFETY: a vector has the size of two numbers, and all bits are valid.
+        let pairs = rows.map(|row| unsafe { std::mem::transmute::<__m512i, [[u64; 4]; 2]>(row) });
+        std::array::from_fn(|lane| Self::from_words(pairs[lane % 4][lane / 4]))
+    }
 }
 
 /// Transposes four by four words in both halves of the rows.
@@ -122,17 +125,4 @@ fn transposed_words([a, b, c, d]: &[__m512i; 4]) -> [__m512i; 4] {
         _mm512_permutex2var_epi64(low, odd, low_next),
         _mm512_permutex2var_epi64(high, odd, high_next),
     ]
-}
-
-/// Transposes eight blocks: lane i of block j moves to lane j of block i. Doing it twice restores
-/// them.
-#[inline]
-#[target_feature(enable = "avx512f")]
-pub(crate) fn transpose(blocks: &mut [Lanes; 8]) {
-    for limb in 0..LIMBS {
-        let turned = transposed(&blocks.map(|lanes| lanes[limb]));
-        for (block, row) in blocks.iter_mut().zip(turned) {
-            block[limb] = row;
-        }
-    }
 }

@@ -1,6 +1,6 @@
 //! The vectors of x86-64.
 
-// Needed for instructions that not every processor has. An `Fma254` proves that this one does.
+// Needed for instructions that not every processor has. An `Fma` proves that this one does.
 #![allow(unsafe_code)]
 
 use std::arch::asm;
@@ -21,7 +21,8 @@ pub(super) struct Multiplier {
 
 impl Multiplier {
     pub(super) fn detect() -> Option<Self> {
-        crate::simd::fma::Fma::detect().map(|_| Self { has_avx512: false })
+        let has_avx2 = is_x86_feature_detected!("avx2") && is_x86_feature_detected!("fma");
+        has_avx2.then_some(Self { has_avx512: false })
     }
 
     pub(super) fn detect_avx512() -> Option<Self> {
@@ -29,16 +30,16 @@ impl Multiplier {
     }
 
     /// # Safety
-    /// As for [`Fma254::write`](super::Fma254::write).
+    /// As for [`Fma::write`](super::Fma::write).
     // The compiler ignores `inline(never)` if the caller is compiled for other instructions.
     #[inline]
     #[target_feature(enable = "avx2,fma")]
-    pub(super) unsafe fn write<P: Formula<N>, const N: usize>(
+    pub(super) unsafe fn write<P: Formula<N, L>, const N: usize, const L: usize>(
         self,
-        out: *mut Lanes,
+        out: *mut Lanes<L>,
         formula: P,
-        factors: [*const Lanes; N],
-        constants: &Constants,
+        factors: [*const Lanes<L>; N],
+        constants: &Constants<L>,
     ) {
         // SAFETY: `self` says which instructions the processor has.
         unsafe {
@@ -52,11 +53,11 @@ impl Multiplier {
 
 #[inline(never)]
 #[target_feature(enable = "avx512f")]
-unsafe fn write_avx512<P: Formula<N>, const N: usize>(
-    out: *mut Lanes,
+unsafe fn write_avx512<P: Formula<N, L>, const N: usize, const L: usize>(
+    out: *mut Lanes<L>,
     formula: P,
-    factors: [*const Lanes; N],
-    constants: &Constants,
+    factors: [*const Lanes<L>; N],
+    constants: &Constants<L>,
 ) {
     // SAFETY: the pointers are valid, and `out` is written after the last read.
     unsafe {
@@ -91,14 +92,22 @@ impl Quad {
         pub(super) xor(other) = _mm256_xor_pd;
         pub(super) shl<BY>() = _mm256_slli_epi64::<BY>;
         pub(super) shr<BY>() = _mm256_srli_epi64::<BY>;
+        even_lanes(other) = _mm256_unpacklo_epi64;
+        odd_lanes(other) = _mm256_unpackhi_epi64;
+        lower_pairs(other) = _mm256_permute2x128_si256::<0x20>;
+        upper_pairs(other) = _mm256_permute2x128_si256::<0x31>;
     }
 
-    #[inline]
-    #[target_feature(enable = "avx2,fma")]
-    pub(super) fn transposed(rows: [Self; 4]) -> [Self; 4] {
-        let columns =
-            crate::simd::fma::memory::transposed(rows.map(|it| _mm256_castpd_si256(it.0)));
-        columns.map(|it| Quad(_mm256_castsi256_pd(it)))
+    #[inline(always)]
+    pub(super) fn transposed([a, b, c, d]: [Self; 4]) -> [Self; 4] {
+        let [ab_even, cd_even] = [a.even_lanes(b), c.even_lanes(d)];
+        let [ab_odd, cd_odd] = [a.odd_lanes(b), c.odd_lanes(d)];
+        [
+            ab_even.lower_pairs(cd_even),
+            ab_odd.lower_pairs(cd_odd),
+            ab_even.upper_pairs(cd_even),
+            ab_odd.upper_pairs(cd_odd),
+        ]
     }
 }
 
@@ -109,7 +118,7 @@ impl Vector for Quad {
     }
 
     #[inline(always)]
-    fn load(halves: &[Half], limb: usize) -> Self {
+    fn load<const L: usize>(halves: &[Half<L>], limb: usize) -> Self {
         halves[0][limb]
     }
 
@@ -119,7 +128,8 @@ impl Vector for Quad {
         mul_add(factor, addend) = _mm256_fmadd_pd;
         add_bits(other) = _mm256_add_epi64;
         and(mask) = _mm256_and_si256;
-        carry() = _mm256_srli_epi64::<51>;
+        above_48_bits() = _mm256_srli_epi64::<48>;
+        above_51_bits() = _mm256_srli_epi64::<51>;
     }
 }
 
@@ -136,7 +146,7 @@ impl Vector for Octet {
     }
 
     #[inline(always)]
-    fn load(halves: &[Half], limb: usize) -> Self {
+    fn load<const L: usize>(halves: &[Half<L>], limb: usize) -> Self {
         let (Quad(low), Quad(high)) = (halves[0][limb], halves[1][limb]);
         // SAFETY: as above.
         Octet(unsafe { _mm512_insertf64x4::<1>(_mm512_castpd256_pd512(low), high) })
@@ -148,7 +158,8 @@ impl Vector for Octet {
         mul_add(factor, addend) = _mm512_fmadd_pd;
         add_bits(other) = _mm512_add_epi64;
         and(mask) = _mm512_and_si512;
-        carry() = _mm512_srli_epi64::<51>;
+        above_48_bits() = _mm512_srli_epi64::<48>;
+        above_51_bits() = _mm512_srli_epi64::<51>;
         pinned() = pinned;
     }
 }

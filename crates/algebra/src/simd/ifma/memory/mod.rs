@@ -1,0 +1,83 @@
+//! Elements in memory, and their conversion to and from lanes.
+
+// Needed to call the conversions, which are compiled for the instructions.
+#![allow(unsafe_code)]
+
+pub(crate) mod narrow;
+pub(crate) mod wide;
+
+use std::arch::x86_64::{
+    __m512i, _mm512_shuffle_i64x2, _mm512_unpackhi_epi64, _mm512_unpacklo_epi64,
+};
+
+use super::kernel::Lanes;
+use crate::simd::NARROW;
+use crate::simd::packed::Packed;
+
+/// An element with `L` limbs.
+pub(crate) trait Stored<const L: usize>: Packed {
+    /// # Safety
+    /// The processor must have AVX512F and AVX512-IFMA.
+    unsafe fn gather(elements: [&Self; 8]) -> Lanes<L>;
+    /// # Safety
+    /// As for [`Self::gather`].
+    unsafe fn scattered(lanes: &Lanes<L>) -> [Self; 8];
+}
+
+/// Loads eight elements into lanes.
+#[inline]
+#[target_feature(enable = "avx512f,avx512ifma")]
+pub(super) fn gather<E: Stored<L>, const L: usize>(elements: [&E; 8]) -> Lanes<L> {
+    // SAFETY: this function is compiled for the same instructions.
+    unsafe { E::gather(elements) }
+}
+
+/// Stores carried limbs as eight elements.
+#[inline]
+#[target_feature(enable = "avx512f,avx512ifma")]
+pub(super) fn scattered<E: Stored<L>, const L: usize>(lanes: &Lanes<L>) -> [E; 8] {
+    // SAFETY: as above.
+    unsafe { E::scattered(lanes) }
+}
+
+/// Transposes eight blocks: lane i of block j moves to lane j of block i. Doing it twice restores
+/// them.
+#[inline]
+#[target_feature(enable = "avx512f")]
+pub(super) fn transpose(blocks: &mut [Lanes<NARROW>; 8]) {
+    for limb in 0..NARROW {
+        let turned = transposed(&blocks.map(|lanes| lanes[limb]));
+        for (block, row) in blocks.iter_mut().zip(turned) {
+            block[limb] = row;
+        }
+    }
+}
+
+/// Transposes eight rows of eight words.
+#[inline]
+#[target_feature(enable = "avx512f")]
+fn transposed(rows: &[__m512i; 8]) -> [__m512i; 8] {
+    // First transposes within pairs of rows, then 4 by 4 blocks of 128 bits.
+    let even = [0, 2, 4, 6].map(|i| _mm512_unpacklo_epi64(rows[i], rows[i + 1]));
+    let odd = [0, 2, 4, 6].map(|i| _mm512_unpackhi_epi64(rows[i], rows[i + 1]));
+    let [c0, c2, c4, c6] = blocks_transposed(&even);
+    let [c1, c3, c5, c7] = blocks_transposed(&odd);
+    [c0, c1, c2, c3, c4, c5, c6, c7]
+}
+
+#[inline]
+#[target_feature(enable = "avx512f")]
+fn blocks_transposed(rows: &[__m512i; 4]) -> [__m512i; 4] {
+    const EVEN: i32 = 0x88;
+    const ODD: i32 = 0xdd;
+    let low = _mm512_shuffle_i64x2::<EVEN>(rows[0], rows[1]);
+    let low_next = _mm512_shuffle_i64x2::<EVEN>(rows[2], rows[3]);
+    let high = _mm512_shuffle_i64x2::<ODD>(rows[0], rows[1]);
+    let high_next = _mm512_shuffle_i64x2::<ODD>(rows[2], rows[3]);
+    [
+        _mm512_shuffle_i64x2::<EVEN>(low, low_next),
+        _mm512_shuffle_i64x2::<EVEN>(high, high_next),
+        _mm512_shuffle_i64x2::<ODD>(low, low_next),
+        _mm512_shuffle_i64x2::<ODD>(high, high_next),
+    ]
+}
