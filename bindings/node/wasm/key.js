@@ -114,7 +114,7 @@ class Key {
       allHolders += length;
       this.team.stops.push(() => (allHolders -= length));
     }
-    await this.queue(Promise.all(this.holders.flatMap((worker) => [this.team.chooseKernel(worker), read(worker)])));
+    await this.queue(Promise.all(this.holders.flatMap((worker) => [read(worker), this.team.chooseKernel(worker)])));
   }
 
   /**

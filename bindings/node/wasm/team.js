@@ -119,7 +119,8 @@ class Team {
   }
 
   /**
-   * Each worker tests the kernels for itself, once. The lead must have started.
+   * Each worker tests the kernels for itself, once, on the curve of the header that it has read.
+   * The lead must have started.
    *
    * @param {number} worker
    * @returns {Promise<"relaxed SIMD" | "integers">}

@@ -67,13 +67,18 @@ extern "C" fn start() {
     zkpnet_witness::set_engine(&HostEngine);
 }
 
-/// Gives the kernel's name.
+/// Tests the kernel on the key's curve, or on BN254 without a key. Gives the kernel's name.
 #[unsafe(no_mangle)]
 extern "C" fn choose_kernel(has_relaxed_simd: bool) {
-    drop(
-        if has_relaxed_simd { Instructions::Best } else { Instructions::Portable }.limit_process(),
-    );
-    respond(Instructions::best_name());
+    call(|state| {
+        let limit = if has_relaxed_simd { Instructions::Best } else { Instructions::Portable };
+        drop(match state.header.as_ref().map(|header| header.curve) {
+            Some(Curve::Bls12_381) => limit.limit_process_on::<Bls12_381>(),
+            Some(Curve::Bn254) | None => limit.limit_process_on::<Bn254>(),
+        });
+        respond(Instructions::best_name());
+        Ok(())
+    });
 }
 
 /// Follows each call, and so lies above all of its frames.

@@ -23,9 +23,20 @@ const POINTS: usize = 72;
 const ROWS: usize = 1024;
 /// Enough for the work before, between and after NTTs.
 const FEW_ROWS: usize = 64;
-/// The portable code's [`ntt_checksum`] on BN254 and BLS12-381. Computing it would take most of
-/// the check's time.
-const NTT_CHECKSUMS: [u64; 2] = [10_505_548_384_784_504_202, 3_177_800_296_929_479_098];
+
+/// A curve on which the kernels are compared.
+pub trait Checked: Groups {
+    /// The portable code's [`ntt_checksum`]. Computing it would take most of the check's time.
+    const NTT_CHECKSUM: u64;
+}
+
+impl Checked for Bn254 {
+    const NTT_CHECKSUM: u64 = 10_505_548_384_784_504_202;
+}
+
+impl Checked for Bls12_381 {
+    const NTT_CHECKSUM: u64 = 3_177_800_296_929_479_098;
+}
 
 impl Instructions {
     /// Names the vector instructions that [`Instructions::Best`] stands for on this processor.
@@ -49,6 +60,13 @@ impl Instructions {
         self.limit_process_with_neon(Some(false), &Duration::default)
     }
 
+    /// As [`Self::limit_process`], for a process that computes on only one curve. A browser then
+    /// does not compile the code of the other.
+    #[must_use]
+    pub fn limit_process_on<G: Checked>(self) -> Vec<&'static str> {
+        self.limit_checked(passes_on::<G>, Some(false), &Duration::default)
+    }
+
     /// As [`Self::limit_process`], but an ARM processor may use NEON on BN254.
     ///
     /// `setting` says whether it does. With `None`, NEON must clearly win a short timing. `clock`
@@ -56,6 +74,15 @@ impl Instructions {
     #[must_use]
     pub fn limit_process_with_neon(
         self,
+        setting: Option<bool>,
+        clock: &(dyn Fn() -> Duration + Sync),
+    ) -> Vec<&'static str> {
+        self.limit_checked(passes, setting, clock)
+    }
+
+    fn limit_checked(
+        self,
+        passes: fn(Self) -> bool,
         setting: Option<bool>,
         clock: &(dyn Fn() -> Duration + Sync),
     ) -> Vec<&'static str> {
@@ -108,14 +135,13 @@ fn kernel_name() -> Option<&'static str> {
 
 fn passes(instructions: Instructions) -> bool {
     let has_bls12_381 = with_kernel!(blst_fp, instructions, |_, _| ()) == Some(());
-    passes_on::<Bn254>(instructions, NTT_CHECKSUMS[0])
-        && (!has_bls12_381 || passes_on::<Bls12_381>(instructions, NTT_CHECKSUMS[1]))
+    passes_on::<Bn254>(instructions) && (!has_bls12_381 || passes_on::<Bls12_381>(instructions))
 }
 
-fn passes_on<G: Groups>(instructions: Instructions, checksum: u64) -> bool {
+fn passes_on<G: Checked>(instructions: Instructions) -> bool {
     msm_is_right::<G::Fr, G::Group1>(instructions)
         && msm_is_right::<G::Fr, G::Group2>(instructions)
-        && ntt_checksum::<G::Fr>(instructions) == Some(checksum)
+        && ntt_checksum::<G::Fr>(instructions) == Some(G::NTT_CHECKSUM)
 }
 
 fn msm_is_right<F: Scalar, C: Group<F>>(instructions: Instructions) -> bool {
@@ -151,6 +177,7 @@ fn ntt_checksum<F: Scalar>(instructions: Instructions) -> Option<u64> {
 #[cfg(test)]
 mod tests {
     use super::Instructions::{self, Avx2, Best, Portable};
+    use super::{Bls12_381, Bn254, Checked};
 
     /// The instructions that are tried, and the names of those that fail.
     fn tried(limit: Instructions, faulty: &[(Instructions, &'static str)]) -> String {
@@ -175,7 +202,10 @@ mod tests {
     fn the_checksums_are_those_of_the_portable_code() {
         let checksums =
             [super::ntt_checksum::<ark_bn254::Fr>, super::ntt_checksum::<blstrs::Scalar>];
-        assert_eq!(checksums.map(|of| of(Portable).unwrap()), super::NTT_CHECKSUMS);
+        assert_eq!(
+            checksums.map(|of| of(Portable).unwrap()),
+            [Bn254::NTT_CHECKSUM, Bls12_381::NTT_CHECKSUM]
+        );
     }
 
     #[test]

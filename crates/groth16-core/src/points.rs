@@ -140,10 +140,11 @@ pub trait Subgroup: SWCurveConfig<BaseField: Element> {
     fn contains(point: &Affine<Self>) -> bool {
         point.is_in_correct_subgroup_assuming_on_curve()
     }
-}
 
-impl Subgroup for ark_bls12_381::g1::Config {}
-impl Subgroup for ark_bls12_381::g2::Config {}
+    fn is_on_curve(point: &Affine<Self>) -> bool {
+        point.is_on_curve()
+    }
+}
 
 impl<P: Subgroup> Point for Affine<P> {
     #[inline(always)]
@@ -153,7 +154,7 @@ impl<P: Subgroup> Point for Affine<P> {
     }
 
     fn is_on_curve(&self) -> bool {
-        self.is_on_curve()
+        P::is_on_curve(self)
     }
 
     fn is_in_subgroup(&self) -> bool {

@@ -3,7 +3,7 @@
 //!
 //! There are two kinds of Miller loop. [`miller_loop_of_lines`] takes points of G2 that are known
 //! beforehand and whose lines are computed once. [`miller_loop`] takes points of G2 that come with
-//! a proof. The module also sums multiples of points of G1 by short scalars.
+//! a proof. The module also sums multiples of points of G1.
 //!
 //! A pair that contains the identity contributes the factor 1. The caller must have checked that
 //! all points lie in their groups.
@@ -68,6 +68,11 @@ impl Target {
     /// The neutral element.
     pub fn one() -> Target {
         Target(blst_fp12::default())
+    }
+
+    /// The coefficients of the extension of degree 12, over those of degrees 6 and 2.
+    pub fn coefficients(&self) -> [[blst_fp2; 3]; 2] {
+        self.0.fp6.map(|half| half.fp2)
     }
 }
 
@@ -197,22 +202,20 @@ pub fn short_multiple(point: &G1Affine, scalar: u128) -> G1Affine {
     out.to_affine()
 }
 
-/// The sum of the points' multiples by numbers below 2^128. None of the points may be the identity.
-pub fn sum_of_short_multiples(points: &[G1Affine], scalars: &[u128]) -> G1Affine {
-    let len = points.len().min(scalars.len());
+/// The sum of the points' multiples by little-endian numbers of `BYTES` bytes.
+pub fn sum_of_multiples<const BYTES: usize>(
+    points: &[G1Affine],
+    scalars: &[[u8; BYTES]],
+) -> G1Projective {
+    let finite = points.iter().zip(scalars).filter(|(point, _)| !bool::from(point.is_identity()));
+    let (in_g1, scalars): (Vec<*const blst_p1_affine>, Vec<*const u8>) =
+        finite.map(|(point, bytes)| (std::ptr::from_ref(point.as_ref()), bytes.as_ptr())).unzip();
+    let len = in_g1.len();
     if len == 0 {
-        return G1Affine::identity();
+        return G1Projective::identity();
     }
-    let in_g1: Vec<*const blst_p1_affine> = points
-        .iter()
-        .take(len)
-        .map(|point| std::ptr::from_ref::<blst_p1_affine>(point.as_ref()))
-        .collect();
-    let bytes: Vec<[u8; SHORT_BITS / 8]> =
-        scalars.iter().map(|scalar| scalar.to_le_bytes()).collect();
-    let scalars: Vec<*const u8> = bytes.iter().map(|bytes| bytes.as_ptr()).collect();
     let mut out = G1Projective::identity();
-    // SAFETY: both arrays hold at least `len` pointers. They point to valid points and to 16 bytes
+    // SAFETY: both arrays hold `len` pointers. They point to valid points and to `BYTES` bytes
     // each, which outlive the call. The scratch space has at least the size, in bytes, that `blst`
     // requires.
     unsafe {
@@ -222,11 +225,11 @@ pub fn sum_of_short_multiples(points: &[G1Affine], scalars: &[u128]) -> G1Affine
             in_g1.as_ptr(),
             len,
             scalars.as_ptr(),
-            SHORT_BITS,
+            8 * BYTES,
             scratch.as_mut_ptr(),
         );
     }
-    out.to_affine()
+    out
 }
 
 #[cfg(test)]

@@ -61,7 +61,8 @@ fn halves(scalar: &Signed) -> [i128; 4] {
 
 impl Glv for G1 {
     const PARTS: Parts = Parts::Two;
-    const X_FACTOR: Option<Fq> = Some(BETA);
+    const X_FACTOR: Fq = BETA;
+    const NEGATES_Y: bool = false;
 
     fn image(point: &Affine<Fq>) -> Affine<Fq> {
         Affine { x: point.x.mul(&BETA), y: point.y }
@@ -75,7 +76,8 @@ impl Glv for G1 {
 
 impl Glv for G2 {
     const PARTS: Parts = Parts::Two;
-    const X_FACTOR: Option<Fq> = Some(OTHER_BETA);
+    const X_FACTOR: Fq = OTHER_BETA;
+    const NEGATES_Y: bool = false;
 
     fn image(point: &Affine<Fq2>) -> Affine<Fq2> {
         let Affine { x, y } = *point;

@@ -36,8 +36,8 @@ const PER_BASE: [u64; 3] = [0x4903_c52f_42b9_d94e, 0x99e7_e606_9f3b_7614, 0x9c09
 /// 2^319 / z², rounded down.
 const PER_SQUARE: [u64; 3] = [0x01a7_5a5c_93d6_e013, 0xb1fb_7291_7b67_f717, 0xbe35_f678_f00f_d56e];
 
-/// β, in `blst`'s form.
-pub(super) const BETA: blst_fp = blst_fp {
+/// β in G1, in `blst`'s form.
+const BETA: blst_fp = blst_fp {
     l: [
         0x30f1_361b_798a_64e8,
         0xf3b8_ddab_7ece_5a2a,
@@ -48,45 +48,39 @@ pub(super) const BETA: blst_fp = blst_fp {
     ],
 };
 
-/// The factors of -ψ, which maps (x, y) to (a x̄, b ȳ): `a = (1 + u)^-((p-1)/3)`,
-/// `b = -(1 + u)^-((p-1)/2)`.
-pub(super) const OF_X: blst_fp2 = blst_fp2 {
-    fp: [
-        blst_fp { l: [0; 6] },
-        blst_fp {
-            l: [
-                0x890d_c9e4_8675_45c3,
-                0x2af3_2253_3285_a5d5,
-                0x5088_0866_309b_7e2c,
-                0xa20d_1b8c_7e88_1024,
-                0x14e4_f04f_e2db_9068,
-                0x14e5_6d3f_1564_853a,
-            ],
-        },
+/// β in G2, the other cube root.
+const OTHER_BETA: blst_fp = blst_fp {
+    l: [
+        0xcd03_c9e4_8671_f071,
+        0x5dab_2246_1fcd_a5d2,
+        0x5870_42af_d385_1b95,
+        0x8eb6_0ebe_01ba_cb9e,
+        0x03f9_7d6e_83d0_50d2,
+        0x18f0_2065_5463_8741,
     ],
 };
-const OF_Y: blst_fp2 = blst_fp2 {
-    fp: [
-        blst_fp {
-            l: [
-                0x7bcf_a7a2_5aa3_0fda,
-                0xdc17_dec1_2a92_7e7c,
-                0x2f08_8dd8_6b4e_bef1,
-                0xd1ca_2087_da74_d4a7,
-                0x2da2_5966_96ce_bc1d,
-                0x0e2b_7eed_bbfd_87d2,
-            ],
-        },
-        blst_fp {
-            l: [
-                0x3e2f_585d_a55c_9ad1,
-                0x4294_213d_86c1_8183,
-                0x3828_44c8_8b62_3732,
-                0x92ad_2afd_1910_3e18,
-                0x1d79_4e4f_ac7c_f0b9,
-                0x0bd5_92fc_7d82_5ec8,
-            ],
-        },
+
+/// -ψ maps (x, y) to (a x̄, b ȳ), where `a = (1 + u)^-((p-1)/3)` and `b = -(1 + u)^-((p-1)/2)`.
+/// a is this number times u.
+const OF_X: blst_fp = blst_fp {
+    l: [
+        0x890d_c9e4_8675_45c3,
+        0x2af3_2253_3285_a5d5,
+        0x5088_0866_309b_7e2c,
+        0xa20d_1b8c_7e88_1024,
+        0x14e4_f04f_e2db_9068,
+        0x14e5_6d3f_1564_853a,
+    ],
+};
+/// b is this number times 1 - u.
+const OF_Y: blst_fp = blst_fp {
+    l: [
+        0x7bcf_a7a2_5aa3_0fda,
+        0xdc17_dec1_2a92_7e7c,
+        0x2f08_8dd8_6b4e_bef1,
+        0xd1ca_2087_da74_d4a7,
+        0x2da2_5966_96ce_bc1d,
+        0x0e2b_7eed_bbfd_87d2,
     ],
 };
 
@@ -154,8 +148,10 @@ pub(super) fn rounded_product<const SHIFT: u32>(a: [u64; 3], b: [u64; 3]) -> u12
 pub trait Glv: Curve {
     /// The number of parts for which powers of the map exist.
     const PARTS: Parts;
-    /// β, if there are two parts and the image of (x, y) is (βx, y).
-    const X_FACTOR: Option<<Self::Field as BaseField>::Prime> = None;
+    /// β in the image (βx, ±y) that belongs to the upper half of a scalar.
+    const X_FACTOR: <Self::Field as BaseField>::Prime;
+    /// Whether that image has -y.
+    const NEGATES_Y: bool;
 
     /// The next multiple of the point. Infinity gives infinity.
     fn image(point: &Affine<Self::Field>) -> Affine<Self::Field>;
@@ -186,6 +182,8 @@ pub trait Glv: Curve {
 
 impl Glv for G1 {
     const PARTS: Parts = Parts::Two;
+    const X_FACTOR: blst_fp = BETA;
+    const NEGATES_Y: bool = true;
 
     fn image(point: &Affine<blst_fp>) -> Affine<blst_fp> {
         Affine { x: point.x.mul(&BETA), y: point.y.neg() }
@@ -199,10 +197,14 @@ impl Glv for G1 {
 
 impl Glv for G2 {
     const PARTS: Parts = Parts::Four;
+    const X_FACTOR: blst_fp = OTHER_BETA;
+    const NEGATES_Y: bool = true;
 
     fn image(point: &Affine<blst_fp2>) -> Affine<blst_fp2> {
-        let conjugate = |element: &blst_fp2| blst_fp2 { fp: [element.fp[0], element.fp[1].neg()] };
-        Affine { x: conjugate(&point.x).mul(&OF_X), y: conjugate(&point.y).mul(&OF_Y) }
+        let Affine { x: blst_fp2 { fp: [x0, x1] }, y: blst_fp2 { fp: [y0, y1] } } = point;
+        let x = [x1, x0].map(|component| component.mul(&OF_X));
+        let y = [y0.sub(y1), y0.add(y1).neg()].map(|component| component.mul(&OF_Y));
+        Affine { x: blst_fp2 { fp: x }, y: blst_fp2 { fp: y } }
     }
 
     #[inline]
@@ -215,15 +217,21 @@ impl Glv for G2 {
 pub(super) fn make_images<C: Glv, A: Adder<C>>(
     adder: A,
     parts: Parts,
-    part: u32,
+    mut part: u32,
     points: &mut [A::Point],
 ) {
-    if let Some(factor) = C::X_FACTOR
-        && adder.multiply_x(points, &factor)
-    {
+    let half = parts.count() / 2;
+    if part >= half && adder.multiply_x(points, &C::X_FACTOR) {
+        if C::NEGATES_Y {
+            let finite = points.iter_mut().filter(|point| !A::is_infinity(point));
+            finite.for_each(|point| *point = A::neg(point));
+        }
+        part -= half;
+    }
+    if part == 0 {
         return;
     }
-    for point in points {
+    for point in points.iter_mut().filter(|point| !A::is_infinity(point)) {
         *point = A::pack(&C::image_for(parts, part, &A::unpack(point)));
     }
 }

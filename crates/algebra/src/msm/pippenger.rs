@@ -41,9 +41,10 @@ const IMAGED_BASES_MAX: usize = 1 << 16;
 /// Number of images that one task computes.
 const TASK_IMAGES: usize = 4 << 10;
 
-/// The parts for which images of `bases` bases are kept.
-const fn imaged_parts<C: Glv>(bases: usize) -> Parts {
-    if bases > IMAGED_BASES_MAX { Parts::One } else { C::PARTS }
+/// The parts for which images of `bases` bases are kept. The images for four parts would take longer
+/// to make than they save in a proof, so only tables have them.
+const fn imaged_parts(bases: usize) -> Parts {
+    if bases > IMAGED_BASES_MAX { Parts::One } else { Parts::Two }
 }
 
 /// Bases without images are many, so only this many windows are sorted at a time. Each further
@@ -80,7 +81,7 @@ impl<C: Glv, A: Adder<C>> Tables<C, A> {
     /// If there are more than [`BASES_MAX`] bases. No machine has enough memory for so many.
     pub(super) fn plain(adder: A, mut points: Vec<A::Point>, wants_images: bool) -> Self {
         let bases = points.len();
-        let parts = if wants_images { imaged_parts::<C>(bases) } else { Parts::One };
+        let parts = if wants_images { imaged_parts(bases) } else { Parts::One };
         assert!(bases <= BASES_MAX, "{bases} bases");
         let infinite = (0..bases as u32).filter(|i| A::is_infinity(&points[*i as usize])).collect();
         if parts != Parts::One {
@@ -101,11 +102,11 @@ impl<C: Glv, A: Adder<C>> Tables<C, A> {
     /// [`Self::bound`] adds the worst of all lengths, which no scalars need at once.
     pub(super) fn sizes(adder: A, len: usize) -> (u64, MemoryBound) {
         // Fewer bases can take more, because they have images.
-        let [all, few] = [len, len.min(IMAGED_BASES_MAX)]
-            .map(|len| len * imaged_parts::<C>(len).count() as usize);
+        let [all, few] =
+            [len, len.min(IMAGED_BASES_MAX)].map(|len| len * imaged_parts(len).count() as usize);
         let (points, infinite) = (Vec::new(), Vec::new());
         let bound = OnceLock::new();
-        let imaged = imaged_parts::<C>(len);
+        let imaged = imaged_parts(len);
         let tables = Self { adder, points, bases: len, imaged, infinite, layout: None, bound };
         let bound = if tables.has_passes() {
             let layout = tables.plan(&Lengths::full(len)).0.with_windows(WINDOWS_AT_ONCE);
@@ -142,7 +143,7 @@ impl<C: Glv, A: Adder<C>> Tables<C, A> {
                 append_images(adder, (parts, part), &shifted, &mut points);
             }
         }
-        let imaged = imaged_parts::<C>(len);
+        let imaged = imaged_parts(len);
         let bound = OnceLock::new();
         Some(Self { adder, points, bases: len, imaged, infinite, layout: Some(layout), bound })
     }

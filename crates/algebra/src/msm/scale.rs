@@ -179,7 +179,7 @@ impl<C: Split, A: Adder<C>> Rows<C, A> {
             let end = self.points.len();
             self.points.extend_from_within(end - self.len..);
             let row = &mut self.points[end..];
-            if !self.adder.multiply_x(row, &C::beta()) {
+            if !self.adder.multiply_x(row, &C::X_FACTOR) {
                 row.iter_mut().for_each(|point| *point = A::pack(&C::rotated(&A::unpack(point))));
             }
         }

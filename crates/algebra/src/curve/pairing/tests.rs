@@ -105,18 +105,19 @@ fn sums_of_short_multiples_are_right_at_every_length_and_with_equal_and_opposite
                 _ => u128::from(rng.next_u64()) << 64 | u128::from(rng.next_u64()),
             })
             .collect();
-        // Some points are equal and some opposite, with equal factors among them.
+        // Some points are equal, some opposite and some the identity, with equal factors among them.
         let points: Vec<G1Affine> = (0..len)
             .map(|place| {
                 g1(&if place % 3 == 0 {
                     -Scalar::from(5)
                 } else {
-                    Scalar::from(place as u64 % 4 + 5)
+                    Scalar::from(place as u64 % 4 * 5)
                 })
             })
             .collect();
         let expected: G1Projective =
             points.iter().zip(&numbers).map(|(point, number)| point * scalar(*number)).sum();
-        assert_eq!(sum_of_short_multiples(&points, &numbers), expected.to_affine(), "{len} points");
+        let bytes: Vec<_> = numbers.iter().map(|number| number.to_le_bytes()).collect();
+        assert_eq!(sum_of_multiples(&points, &bytes), expected, "{len} points");
     }
 }

@@ -13,7 +13,6 @@ use crate::field::{BaseField, Integer};
 use crate::msm::digits::Signed;
 use crate::msm::endomorphism::Glv;
 use crate::msm::parts::Parts;
-use crate::msm::{bn254 as of_bn254, endomorphism as of_bls12_381};
 
 /// The coefficients of 1 and λ.
 pub(super) type Eisenstein = [i128; 2];
@@ -21,8 +20,6 @@ pub(super) type Eisenstein = [i128; 2];
 pub trait Split: Glv + Sized {
     /// Whether scalars have a second part.
     const HAS_PSI: bool = false;
-
-    fn beta() -> <Self::Field as BaseField>::Prime;
 
     /// λ times a point.
     fn rotated(point: &Affine<Self::Field>) -> Affine<Self::Field>;
@@ -44,10 +41,6 @@ pub trait Split: Glv + Sized {
 
 /// On BLS12-381, λ is −z².
 impl Split for bls12_381::G1 {
-    fn beta() -> blst_fp {
-        of_bls12_381::BETA
-    }
-
     fn rotated(point: &Affine<blst_fp>) -> Affine<blst_fp> {
         Self::image(point).neg()
     }
@@ -61,12 +54,8 @@ impl Split for bls12_381::G1 {
 impl Split for bls12_381::G2 {
     const HAS_PSI: bool = true;
 
-    fn beta() -> blst_fp {
-        of_bls12_381::OF_X.norm()
-    }
-
     fn rotated(point: &Affine<blst_fp2>) -> Affine<blst_fp2> {
-        let beta = Self::beta();
+        let beta = Self::X_FACTOR;
         Affine { x: blst_fp2 { fp: point.x.fp.map(|component| component.mul(&beta)) }, y: point.y }
     }
 
@@ -81,10 +70,6 @@ impl Split for bls12_381::G2 {
 }
 
 impl Split for bn254::G1 {
-    fn beta() -> Fq {
-        of_bn254::BETA
-    }
-
     fn rotated(point: &Affine<Fq>) -> Affine<Fq> {
         Self::image(point)
     }
@@ -116,10 +101,6 @@ const OF_ONE: [Integer; 4] = [
 
 impl Split for bn254::G2 {
     const HAS_PSI: bool = true;
-
-    fn beta() -> Fq {
-        of_bn254::OTHER_BETA
-    }
 
     fn rotated(point: &Affine<Fq2>) -> Affine<Fq2> {
         Self::image(point)

@@ -1,4 +1,4 @@
-//! Multiplies the x of many points by one factor. On BN254, this gives their images.
+//! Multiplies the x of many points by one factor. This gives their images, up to the sign of y.
 
 use super::{LANES, PackedPoint};
 use crate::simd::{Simd, Work};

@@ -24,8 +24,7 @@ use group::Curve;
 use rand_core::CryptoRngCore;
 use rayon::prelude::*;
 use zkpnet_algebra::curve::pairing::{
-    Lines, MillerValue, Target, miller_loop, miller_loop_of_lines, short_multiple,
-    sum_of_short_multiples,
+    Lines, MillerValue, Target, miller_loop, miller_loop_of_lines, short_multiple, sum_of_multiples,
 };
 
 use super::verifier::{Claim, PreparedKey};
@@ -91,9 +90,10 @@ impl PreparedKey {
         };
         let key_loop = || {
             let c: Vec<G1Affine> = claims.iter().map(|claim| claim.proof.c).collect();
+            let bytes: Vec<_> = factors.iter().map(|factor| factor.to_le_bytes()).collect();
             let pairs: [(G1Affine, &Lines); 3] = [
                 (self.prepare_inputs(total, &inputs).to_affine(), &self.neg_gamma),
-                (sum_of_short_multiples(&c, &factors), &self.neg_delta),
+                (sum_of_multiples(&c, &bytes).to_affine(), &self.neg_delta),
                 ((self.alpha * total).to_affine(), &self.neg_beta),
             ];
             miller_loop_of_lines(&pairs)

@@ -8,19 +8,20 @@ mod verifier;
 pub use self::batch::is_in_pool;
 pub use self::verifier::{Claim, PreparedKey};
 
-use ark_bls12_381::{Bls12_381, Fq, Fq2, Fr, G1Affine, G2Affine};
-use ark_ec::pairing::{Pairing, PairingOutput};
+use ark_bls12_381::{Bls12_381, Fq, Fq2, Fq6, Fq12, Fr, G1Affine, G2Affine};
+use ark_ec::pairing::PairingOutput;
 use ark_ff::BigInt;
 use blst::{blst_fp, blst_fp2, blst_fr};
 use blstrs::Scalar;
 use group::prime::PrimeCurveAffine;
 use rand_core::{CryptoRng, RngCore};
 use zkpnet_algebra::curve::bls12_381::{G1, G2};
+use zkpnet_algebra::curve::pairing::miller_loop;
 use zkpnet_algebra::curve::{Affine, Curve as _};
 use zkpnet_circom::Curve;
 
 use super::{ArkBridge, Engine, Points, PreparedVerifyingKey, Proof, VerifyingKey};
-use crate::points::Point;
+use crate::points::{Point, Subgroup};
 
 impl Engine for Bls12_381 {
     const CURVE: Curve = Curve::Bls12_381;
@@ -28,7 +29,10 @@ impl Engine for Bls12_381 {
 
     #[inline(never)]
     fn pairing_product(g1: &[G1Affine], g2: &[G2Affine]) -> PairingOutput<Self> {
-        Self::multi_pairing(g1, g2)
+        let pairs = g1.iter().map(G1::from_ark).zip(g2.iter().map(G2::from_ark));
+        let product = miller_loop(&Vec::from_iter(pairs)).final_exponentiation();
+        let [even, odd] = product.coefficients().map(|[a, b, c]| Fq6::new(fq2(a), fq2(b), fq2(c)));
+        PairingOutput(Fq12::new(even, odd))
     }
 
     fn encode(proof: &Proof<Self>) -> Vec<u8> {
@@ -64,8 +68,33 @@ fn fq(number: blst_fp) -> Fq {
     Fq::new_unchecked(BigInt(number.l))
 }
 
+#[inline]
+fn fq2(blst_fp2 { fp: [c0, c1] }: blst_fp2) -> Fq2 {
+    Fq2::new(fq(c0), fq(c1))
+}
+
 fn scalar(number: Fr) -> Scalar {
     Scalar::from(blst_fr { l: number.0.0 })
+}
+
+impl Subgroup for ark_bls12_381::g1::Config {
+    fn contains(point: &G1Affine) -> bool {
+        <G1 as ArkBridge>::is_in_subgroup(&G1::from_ark(point))
+    }
+
+    fn is_on_curve(point: &G1Affine) -> bool {
+        G1::from_ark(point).is_on_curve().into()
+    }
+}
+
+impl Subgroup for ark_bls12_381::g2::Config {
+    fn contains(point: &G2Affine) -> bool {
+        <G2 as ArkBridge>::is_in_subgroup(&G2::from_ark(point))
+    }
+
+    fn is_on_curve(point: &G2Affine) -> bool {
+        G2::from_ark(point).is_on_curve().into()
+    }
 }
 
 impl ArkBridge for G1 {
@@ -101,8 +130,7 @@ impl ArkBridge for G2 {
     #[inline]
     fn to_ark(point: &blstrs::G2Affine) -> G2Affine {
         let Affine { x, y } = G2::coordinates(point);
-        let [x, y] = [x, y].map(|blst_fp2 { fp: [c0, c1] }| Fq2::new(fq(c0), fq(c1)));
-        G2Affine::known(x, y)
+        G2Affine::known(fq2(x), fq2(y))
     }
 
     fn is_in_subgroup(point: &blstrs::G2Affine) -> bool {
@@ -137,3 +165,6 @@ impl PreparedVerifyingKey<Bls12_381> for PreparedKey {
 fn claim(proof: &Proof<Bls12_381>, signals: &[Fr]) -> Claim {
     Claim { proof: Points::from_ark(proof), inputs: signals.iter().copied().map(scalar).collect() }
 }
+
+#[cfg(test)]
+mod tests;

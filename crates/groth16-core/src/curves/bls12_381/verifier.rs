@@ -4,11 +4,16 @@
 //! the input points. Checking a proof then takes its decoding, one Miller loop of three pairs and
 //! one final exponentiation.
 
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicBool, Ordering};
+
 use ark_bls12_381::Bls12_381;
 use blstrs::{G1Affine, G1Projective, G2Affine, Scalar};
 use group::Curve;
 use zkpnet_algebra::curve::bls12_381::G1;
-use zkpnet_algebra::curve::pairing::{Lines, Target, miller_loop, miller_loop_of_lines};
+use zkpnet_algebra::curve::pairing::{
+    Lines, Target, miller_loop, miller_loop_of_lines, sum_of_multiples,
+};
 use zkpnet_algebra::msm::fixed_base::FixedBase;
 
 use crate::curves::Points;
@@ -18,6 +23,8 @@ use crate::curves::Points;
 const INPUT_WINDOW_BITS: usize = 4;
 /// Keys with more inputs get no tables. They would take much memory, and a node keeps many keys.
 const INPUT_TABLES_MAX: usize = 4;
+/// For more inputs, buckets are faster than one multiplication for each.
+const MULTIPLIED_ALONE_MAX: usize = 8;
 
 /// Checks proofs for one verifying key.
 pub struct PreparedKey {
@@ -29,8 +36,9 @@ pub struct PreparedKey {
     pub(crate) neg_delta: Lines,
     /// One point for the constant 1, then one for each input.
     pub ic: Vec<G1Affine>,
-    /// Tables of the input points. Empty if there are more than [`INPUT_TABLES_MAX`].
-    tables: Vec<FixedBase<G1>>,
+    is_used: AtomicBool,
+    /// Tables of the input points.
+    tables: OnceLock<Vec<FixedBase<G1>>>,
 }
 
 /// A decoded proof with its inputs. The points are in their groups, and the number of inputs is the
@@ -48,13 +56,6 @@ impl PreparedKey {
         [beta, gamma, delta]: [G2Affine; 3],
         ic: Vec<G1Affine>,
     ) -> PreparedKey {
-        let of_inputs = ic.get(1..).unwrap_or_default();
-        let tables = if of_inputs.len() <= INPUT_TABLES_MAX {
-            let table = |point: &G1Affine| FixedBase::with_window(&point.into(), INPUT_WINDOW_BITS);
-            of_inputs.iter().map(table).collect()
-        } else {
-            Vec::new()
-        };
         PreparedKey {
             alpha_beta: miller_loop(&[(alpha, beta)]).final_exponentiation(),
             alpha,
@@ -62,7 +63,8 @@ impl PreparedKey {
             neg_gamma: Lines::new(&-gamma),
             neg_delta: Lines::new(&-delta),
             ic,
-            tables,
+            is_used: AtomicBool::new(false),
+            tables: OnceLock::new(),
         }
     }
 
@@ -93,12 +95,29 @@ impl PreparedKey {
         if one != Scalar::from(1) {
             sum *= one;
         }
+        // Few circuits need the buckets, but every page would download them.
+        if inputs.len() > MULTIPLIED_ALONE_MAX && !cfg!(target_arch = "wasm32") {
+            let bytes: Vec<_> = inputs.iter().map(Scalar::to_bytes_le).collect();
+            return sum + sum_of_multiples(of_inputs, &bytes);
+        }
+        let tables = self.tables(of_inputs);
         for (place, (point, input)) in of_inputs.iter().zip(inputs).enumerate() {
-            sum += match self.tables.get(place) {
+            sum += match tables.get(place) {
                 Some(table) => table.multiply_one(input),
                 None => point * input,
             };
         }
         sum
+    }
+
+    /// The tables of these input points, or none. They take longer to make than one proof takes to
+    /// check, so they are made for the second.
+    fn tables(&self, of_inputs: &[G1Affine]) -> &[FixedBase<G1>] {
+        let is_wanted = of_inputs.len() <= INPUT_TABLES_MAX && !cfg!(target_arch = "wasm32");
+        if !is_wanted || !self.is_used.swap(true, Ordering::Relaxed) {
+            return &[];
+        }
+        let table = |point: &G1Affine| FixedBase::with_window(&point.into(), INPUT_WINDOW_BITS);
+        self.tables.get_or_init(|| of_inputs.iter().map(table).collect())
     }
 }
