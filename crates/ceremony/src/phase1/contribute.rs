@@ -15,7 +15,7 @@ use zkpnet_circom::{PowersContribution, PowersList as List, Ptau, PtauWriter};
 use zkpnet_groth16_core::PointChecks;
 use zkpnet_groth16_core::batched::{Batched, weight};
 use zkpnet_groth16_core::curves::{ArkBridge, Engine, integer};
-use zkpnet_groth16_core::lists::geometric;
+use zkpnet_groth16_core::lists::{Required, geometric};
 use zkpnet_groth16_core::points::{Point, all_compressed, all_to_be, to_zkey};
 use zkpnet_groth16_core::progress::Watch;
 
@@ -54,7 +54,9 @@ pub(crate) fn contribute<E: Engine>(
     let challenge =
         last.map_or_else(|| first_challenge::<E>(power, watch), |it| Ok(it.next_challenge))?;
     let (factors, proofs) = Proofs::<E>::draw(&mut derived, &challenge, watch)?;
-    let mut lists = Lists { old, hash: Resumable::new(), tau: &factors[0], watch };
+    // A point outside of its group would give away a part of a secret. `check_input` has found none.
+    let required = if is_secret { Required::OnCurve } else { Required::InSubgroup };
+    let mut lists = Lists { old, required, hash: Resumable::new(), tau: &factors[0], watch };
     lists.hash.update(&challenge);
     let mut writer = PtauWriter::new(new, E::CURVE, [power; 2], false)?;
     let (one, mut record) = (&E::ScalarField::ONE, PowersContribution::default());
@@ -81,6 +83,7 @@ pub(crate) fn contribute<E: Engine>(
 
 struct Lists<'a, 'b, F> {
     old: &'a mut PowersFile<'b>,
+    required: Required,
     /// The hash of the response so far.
     hash: Resumable,
     tau: &'a F,
@@ -95,7 +98,7 @@ impl<F: ark_ff::PrimeField> Lists<'_, '_, F> {
         list: List,
         factor: &F,
     ) -> Result<Vec<u8>, StepError> {
-        let Self { old, hash, tau, watch } = self;
+        let Self { old, required, hash, tau, watch } = self;
         let (batched, len) =
             (Batched::<C>::new(Instructions::Best, *watch), list.points(old.power()));
         let portion = PORTION_BYTES / C::Point::BYTES * (C::Point::BYTES / 2);
@@ -103,8 +106,7 @@ impl<F: ark_ff::PrimeField> Lists<'_, '_, F> {
         let (mut for_record, mut unhashed) = (Vec::new(), Vec::new());
         let mut factors = geometric(*factor, **tau);
         writer.list(list, |file| {
-            // A point outside of its group would give away a part of the secret.
-            for_chunks::<C, StepError>(old, list, 0..len, PointChecks::Full, |first, points| {
+            for_chunks::<C, StepError>(old, list, 0..len, *required, |first, points| {
                 let mut scalars = Wiped::with_capacity(ScalarOf::<C>::ZERO, points.len());
                 factors.by_ref().take(points.len()).for_each(|factor| scalars.push(factor));
                 batched.scale(points, &|i| integer(scalars[i]))?;

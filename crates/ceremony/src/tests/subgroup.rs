@@ -13,7 +13,7 @@ use zkpnet_groth16_core::points::{OUTSIDE_SUBGROUP, Point, from_zkey, to_zkey};
 use zkpnet_test_keys::section;
 
 use super::setups::{file, r1cs, verify};
-use super::steps::verified;
+use super::steps::{RANDOM, beacon, by, verified, with_contribution};
 
 /// The smallest prime that divides the cofactor of G2 on BN254.
 const ORDER: u64 = 10069;
@@ -115,5 +115,28 @@ fn every_list_in_g2_is_checked() {
     for (number, error) in refusals.into_iter().chain([(Part::B2 as u32, of_key.to_string())]) {
         let place = format!("number 3 of section {number}");
         assert!(error.contains(&place) && error.ends_with(OUTSIDE_SUBGROUP), "{error}");
+    }
+}
+
+/// Replaces the last point of a list by one of the curve that is outside of the subgroup.
+fn assert_no_contribution_takes_it<A: Point>(list: List) {
+    let mut ptau = file(Curve::Bls12_381, "powers.ptau");
+    let with_x = |x: u64| A::with_x(x.into(), false).filter(|point| !point.is_in_subgroup());
+    let end = section(&ptau, list as u32).end;
+    ptau[end - A::BYTES..end].copy_from_slice(&to_zkey(&[(1..).find_map(with_x).unwrap()]));
+    for contributor in [RANDOM, by(&beacon(1))] {
+        let error = with_contribution(&ptau, contributor).unwrap_err().to_string();
+        let place = format!("of section {}", list as u32);
+        assert!(error.contains(&place) && error.ends_with(OUTSIDE_SUBGROUP), "{error}");
+    }
+}
+
+#[test]
+fn no_secret_is_applied_to_a_point_outside_in_any_list() {
+    for list in List::CONTRIBUTED {
+        match list.is_in_g2() {
+            true => assert_no_contribution_takes_it::<ark_bls12_381::G2Affine>(list),
+            false => assert_no_contribution_takes_it::<ark_bls12_381::G1Affine>(list),
+        }
     }
 }
