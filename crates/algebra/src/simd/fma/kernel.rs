@@ -1,6 +1,5 @@
 //! Operations on eight elements at a time, except for products. On x86-64, only code compiled for
 //! AVX2 and FMA may call them. In WebAssembly, a function with a multiply-add enables relaxed SIMD.
-//! WebAssembly also has only one copy of each, because every page downloads them.
 
 use super::arch::Quad;
 use super::constants::Constants;
@@ -9,24 +8,21 @@ use super::vector::Vector;
 use super::{Lanes, NARROW, limb_bits};
 
 /// `a + b`.
-#[cfg_attr(target_arch = "wasm32", inline(never))]
-#[cfg_attr(not(target_arch = "wasm32"), inline)]
+#[inline]
 #[cfg_attr(target_arch = "x86_64", target_feature(enable = "avx2,fma"))]
 pub(super) fn add<const L: usize>(a: &Lanes<L>, b: &Lanes<L>) -> Lanes<L> {
     limb_by_limb(|half, i| a[half][i].add(b[half][i]))
 }
 
 /// `a - b`.
-#[cfg_attr(target_arch = "wasm32", inline(never))]
-#[cfg_attr(not(target_arch = "wasm32"), inline)]
+#[inline]
 #[cfg_attr(target_arch = "x86_64", target_feature(enable = "avx2,fma"))]
 pub(super) fn sub<const L: usize>(a: &Lanes<L>, b: &Lanes<L>) -> Lanes<L> {
     limb_by_limb(|half, i| a[half][i].sub(b[half][i]))
 }
 
 /// `-a` in the lanes that `mask` selects, and `a` in the others.
-#[cfg_attr(target_arch = "wasm32", inline(never))]
-#[cfg_attr(not(target_arch = "wasm32"), inline)]
+#[inline]
 #[cfg_attr(target_arch = "x86_64", target_feature(enable = "avx2,fma"))]
 pub(super) fn negate_where<const L: usize>(a: &Lanes<L>, mask: u8) -> Lanes<L> {
     /// The sign bits of four lanes, for each mask.

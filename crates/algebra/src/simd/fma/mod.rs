@@ -101,6 +101,8 @@ pub(crate) type Fma381 = Fma<memory::wide::Element, WIDE>;
 
 impl<F: Limbed<L>, E: Stored<L, Field = F>, const L: usize> Fma<E, L> {
     const CONSTANTS: &'static Constants<L> = &Constants::new(F::WORDS);
+    /// Both fields of BN254 have 254 bits.
+    const IS_OF_BLS12_381: bool = L == WIDE || F::WORDS[3] >> 62 != 0;
 
     /// Returns a value if the processor has the instructions.
     pub(crate) fn detect() -> Option<Self> {
@@ -125,6 +127,22 @@ impl<F: Limbed<L>, E: Stored<L, Field = F>, const L: usize> Fma<E, L> {
         // SAFETY: `self` exists only where the processor has the instructions.
         unsafe { self.0.write(out, formula, factors, Self::CONSTANTS) }
     }
+}
+
+/// An operation that is inlined, except for BLS12-381 in WebAssembly. A call is slower, but pages on
+/// BN254 download that code too.
+macro_rules! inlined {
+    ($operation:expr) => {
+        match cfg!(target_arch = "wasm32") && Self::IS_OF_BLS12_381 {
+            true => called(|| $operation),
+            false => $operation,
+        }
+    };
+}
+
+#[inline(never)]
+fn called<T>(operation: impl FnOnce() -> T) -> T {
+    operation()
 }
 
 /// The halves of each factor, from `first` on.
@@ -170,7 +188,7 @@ where
     #[inline(always)]
     fn gather(self, elements: [&E; 8]) -> Lanes<L> {
         // SAFETY: as above.
-        unsafe { memory::gather(elements) }
+        unsafe { inlined!(memory::gather(elements)) }
     }
 
     #[inline(always)]
@@ -242,25 +260,24 @@ where
     #[inline(always)]
     fn add(self, a: &Lanes<L>, b: &Lanes<L>) -> Lanes<L> {
         // SAFETY: as above.
-        unsafe { kernel::add(a, b) }
+        unsafe { inlined!(kernel::add(a, b)) }
     }
 
     #[inline(always)]
     fn sub<const K: u64>(self, a: &Lanes<L>, b: &Lanes<L>) -> Lanes<L> {
         // SAFETY: as above.
-        unsafe { kernel::sub(a, b) }
+        unsafe { inlined!(kernel::sub(a, b)) }
     }
 
     #[inline(always)]
     fn sub_twice<const K: u64>(self, a: &Lanes<L>, b: &Lanes<L>, c: &Lanes<L>) -> Lanes<L> {
-        // SAFETY: as above.
-        unsafe { kernel::sub(&kernel::sub(a, b), &kernel::add(b, c)) }
+        self.sub::<K>(&self.sub::<K>(a, b), &self.add(b, c))
     }
 
     #[inline(always)]
     fn negate_where<const K: u64>(self, a: &Lanes<L>, mask: u8) -> Lanes<L> {
         // SAFETY: as above.
-        unsafe { kernel::negate_where(a, mask) }
+        unsafe { inlined!(kernel::negate_where(a, mask)) }
     }
 
     #[inline(always)]

@@ -3,7 +3,7 @@
 //! An element in memory is a number with a sign, plus an offset: half of the range of each limb.
 //! Groups of its bits are then the limbs. No element is all zeros.
 //!
-//! WebAssembly has only one copy of each conversion, because every page downloads them.
+//! WebAssembly has one copy of the rarer conversions, because each page downloads them.
 
 pub(crate) mod narrow;
 pub(crate) mod wide;
@@ -63,8 +63,7 @@ fn all(word: u64) -> Quad {
 }
 
 /// Loads eight elements into lanes.
-#[cfg_attr(target_arch = "wasm32", inline(never))]
-#[cfg_attr(not(target_arch = "wasm32"), inline)]
+#[inline]
 #[cfg_attr(target_arch = "x86_64", target_feature(enable = "avx2,fma"))]
 pub(super) fn gather<E: Stored<L>, const L: usize>(elements: [&E; 8]) -> Lanes<L> {
     let [a, b, c, d, e, f, g, h] = elements;
