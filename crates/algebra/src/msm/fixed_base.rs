@@ -38,7 +38,7 @@ impl<C: MsmCurve> FixedBase<C> {
     /// Computes the tables for about `multiples` multiples of `base`, on the threads of the
     /// caller's rayon pool.
     pub fn new(base: &C::Affine, multiples: usize, instructions: Instructions) -> Self {
-        // Points of G2 on BLS12-381 are twice as large as any others in the vector adder.
+        // Points of G2 on BLS12-381 are larger than any others.
         let bits_max = WINDOW_BITS_MAX - usize::from(size_of::<Affine<C::Field>>() > 128);
         let window_bits = window_bits_for(multiples).min(bits_max);
         C::backend(instructions).fixed_base(&C::coordinates(base), window_bits)

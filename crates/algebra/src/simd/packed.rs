@@ -29,3 +29,8 @@ pub(crate) trait Packed: Copy + PartialEq + Send + Sync + DefaultIsZeroes {
 #[derive(Clone, Copy, PartialEq, Debug)]
 #[repr(align(64))]
 pub(crate) struct CacheLine;
+
+/// A point of G1 on BLS12-381 has 96 bytes. With this alignment, it lies in two cache lines.
+#[derive(Clone, Copy, PartialEq, Debug)]
+#[repr(align(32))]
+pub(crate) struct HalfLine;

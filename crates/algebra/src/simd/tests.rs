@@ -138,7 +138,7 @@ fn packing_keeps_the_element_and_reduces_it() {
     });
     #[cfg(target_arch = "x86_64")]
     assert_packs::<ark_bls12_381::Fq, ifma::memory::wide::Element>(|element| {
-        element.0[7] <= ifma::kernel::multiple_of::<blst_fp, 8>(1)[7]
+        element.0[5] <= MODULUS[5]
     });
     assert_packs_254::<ark_bn254::Fq>();
     assert_packs_254::<ark_bn254::Fr>();

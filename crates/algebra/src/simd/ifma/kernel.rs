@@ -45,7 +45,7 @@ const fn quotient_factor<F: Limbed<L>, const L: usize>() -> u64 {
 }
 
 /// `factor` times p in limbs. It must be below R.
-pub(crate) const fn multiple_of<F: Limbed<L>, const L: usize>(factor: u64) -> [u64; L] {
+const fn multiple_of<F: Limbed<L>, const L: usize>(factor: u64) -> [u64; L] {
     let mut words = [0u64; L];
     let mut carry = 0u128;
     let mut i = 0;

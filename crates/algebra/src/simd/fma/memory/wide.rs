@@ -7,7 +7,7 @@ use super::{Half, Quad, Stored, offset, reduced};
 use crate::field::bls12_381::MODULUS;
 use crate::field::{BaseField, difference, sum};
 use crate::simd::fma::{WIDE, limb_bits};
-use crate::simd::packed::Packed;
+use crate::simd::packed::{HalfLine, Packed};
 
 const TOP_BITS: u32 = limb_bits(WIDE);
 pub(crate) const OFFSET: [u64; 6] = offset::<6, WIDE>(TOP_BITS);
@@ -18,11 +18,6 @@ pub(crate) const OFFSET: [u64; 6] = offset::<6, WIDE>(TOP_BITS);
 pub(crate) struct Element(pub(crate) [u64; 6]);
 
 impl DefaultIsZeroes for Element {}
-
-/// A point of G1 has 96 bytes. It lies in two cache lines if it begins at a multiple of 32.
-#[derive(Clone, Copy, PartialEq, Debug)]
-#[repr(align(32))]
-pub(crate) struct HalfLine;
 
 impl Packed for Element {
     type Field = blst_fp;

@@ -1,16 +1,19 @@
 //! Elements in memory, and their conversion to and from lanes.
 
-// Needed to call the conversions, which are compiled for the instructions.
+// Needed to call the conversions, for loads from memory, which references keep valid, and to see
+// vectors as numbers.
 #![allow(unsafe_code)]
 
 pub(crate) mod narrow;
 pub(crate) mod wide;
 
 use std::arch::x86_64::{
-    __m512i, _mm512_shuffle_i64x2, _mm512_unpackhi_epi64, _mm512_unpacklo_epi64,
+    __m512i, _mm256_loadu_si256, _mm512_and_si512, _mm512_castsi256_si512, _mm512_inserti64x4,
+    _mm512_permutex2var_epi64, _mm512_set_epi64, _mm512_set1_epi64, _mm512_shuffle_i64x2,
+    _mm512_unpackhi_epi64, _mm512_unpacklo_epi64,
 };
 
-use super::kernel::Lanes;
+use super::kernel::{LIMB_MASK, Lanes};
 use crate::simd::NARROW;
 use crate::simd::packed::Packed;
 
@@ -38,6 +41,51 @@ pub(super) fn gather<E: Stored<L>, const L: usize>(elements: [&E; 8]) -> Lanes<L
 pub(super) fn scattered<E: Stored<L>, const L: usize>(lanes: &Lanes<L>) -> [E; 8] {
     // SAFETY: as above.
     unsafe { E::scattered(lanes) }
+}
+
+/// The bits of a limb.
+#[inline]
+#[target_feature(enable = "avx512f")]
+fn limb(bits: __m512i) -> __m512i {
+    _mm512_and_si512(bits, _mm512_set1_epi64(LIMB_MASK.cast_signed()))
+}
+
+/// Loads four words of eight numbers, word by word.
+#[inline]
+#[target_feature(enable = "avx512f")]
+fn loaded(numbers: [&[u64; 4]; 8]) -> [__m512i; 4] {
+    transposed_words(&std::array::from_fn(|row| {
+        // SAFETY: both numbers are valid for reads of 32 bytes.
+        let halves = [row, row + 4]
+            .map(|at| unsafe { _mm256_loadu_si256(std::ptr::from_ref(numbers[at]).cast()) });
+        _mm512_inserti64x4::<1>(_mm512_castsi256_si512(halves[0]), halves[1])
+    }))
+}
+
+/// The reverse of [`loaded`].
+#[inline]
+#[target_feature(enable = "avx512f")]
+fn stored(words: &[__m512i; 4]) -> [[u64; 4]; 8] {
+    // SAFETY: a vector has the size of two numbers, and all bits are valid.
+    let pairs = transposed_words(words)
+        .map(|row| unsafe { std::mem::transmute::<__m512i, [[u64; 4]; 2]>(row) });
+    std::array::from_fn(|lane| pairs[lane % 4][lane / 4])
+}
+
+/// Transposes four by four words in both halves of the rows.
+#[inline]
+#[target_feature(enable = "avx512f")]
+fn transposed_words([a, b, c, d]: &[__m512i; 4]) -> [__m512i; 4] {
+    let even = _mm512_set_epi64(13, 12, 5, 4, 9, 8, 1, 0);
+    let odd = _mm512_set_epi64(15, 14, 7, 6, 11, 10, 3, 2);
+    let (low, low_next) = (_mm512_unpacklo_epi64(*a, *b), _mm512_unpacklo_epi64(*c, *d));
+    let (high, high_next) = (_mm512_unpackhi_epi64(*a, *b), _mm512_unpackhi_epi64(*c, *d));
+    [
+        _mm512_permutex2var_epi64(low, even, low_next),
+        _mm512_permutex2var_epi64(high, even, high_next),
+        _mm512_permutex2var_epi64(low, odd, low_next),
+        _mm512_permutex2var_epi64(high, odd, high_next),
+    ]
 }
 
 /// Transposes eight blocks: lane i of block j moves to lane j of block i. Doing it twice restores

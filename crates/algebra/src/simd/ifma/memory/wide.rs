@@ -1,28 +1,30 @@
 //! Elements of 381 bits in memory.
 
-// Needed for loads from and stores to aligned memory, which references keep valid.
+// Needed to define conversions that are compiled for the instructions.
 #![allow(unsafe_code)]
 
-use std::arch::x86_64::{_mm512_load_si512, _mm512_setzero_si512, _mm512_store_si512};
+use std::arch::x86_64::{
+    _mm512_or_si512 as or, _mm512_slli_epi64 as shl, _mm512_srli_epi64 as shr,
+};
 
 use blst::blst_fp;
 use zeroize::DefaultIsZeroes;
 
-use super::{Lanes, Stored, transposed};
-use crate::field::BaseField;
+use super::{Lanes, Stored, limb, loaded, stored};
 use crate::field::bls12_381::MODULUS;
-use crate::simd::ifma::kernel::{LIMB_BITS, LIMB_MASK, multiple_of};
-use crate::simd::packed::{CacheLine, Packed};
-use crate::simd::{WIDE, to_limbs};
+use crate::field::{BaseField, difference, sum};
+use crate::simd::WIDE;
+use crate::simd::ifma::kernel::LIMB_BITS;
+use crate::simd::packed::{HalfLine, Packed};
 
-/// A coordinate of BLS12-381: its limbs, in one cache line.
+/// A coordinate of BLS12-381 in 48 bytes, as with all other instructions. So a coordinator's
+/// estimate of a key's memory holds for workers with any processor.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-#[repr(C, align(64))]
-pub(crate) struct Element(pub(crate) [u64; WIDE]);
+#[repr(C, align(16))]
+pub(crate) struct Element(pub(crate) [u64; 6]);
 
 impl DefaultIsZeroes for Element {}
 
-const TWO_P: [u64; WIDE] = multiple_of::<blst_fp, WIDE>(2);
 /// The factors that convert from `blst`'s Montgomery form (R = 2^384) to this one and back:
 /// `R / 2^384` and its inverse, both in `blst`'s form.
 const TO_PACKED: blst_fp = power_of_two(8 * LIMB_BITS);
@@ -30,42 +32,24 @@ const FROM_PACKED: blst_fp = power_of_two(2 * 384 - 8 * LIMB_BITS);
 
 impl Packed for Element {
     type Field = blst_fp;
-    type Alignment = CacheLine;
+    type Alignment = HalfLine;
 
-    const BLANK: Self = Element([0; 8]);
+    const BLANK: Self = Element([0; 6]);
 
     fn pack(element: &blst_fp) -> Self {
-        Element(to_limbs(&element.mul(&TO_PACKED).l, LIMB_BITS))
+        Element(element.mul(&TO_PACKED).l)
     }
 
     fn unpack(&self) -> blst_fp {
-        let mut words = [0u64; 7];
-        for (limb, i) in self.0.iter().zip(0u32..) {
-            assert!(!cfg!(test) || *limb <= LIMB_MASK, "limbs are carried");
-            let (word, shift) = ((i * LIMB_BITS / 64) as usize, i * LIMB_BITS % 64);
-            words[word] |= limb << shift;
-            if shift + LIMB_BITS > 64 {
-                words[word + 1] |= limb >> (64 - shift);
-            }
-        }
-        let [a, b, c, d, e, f, _] = words;
-        blst_fp { l: subtract_p_once([a, b, c, d, e, f]) }.mul(&FROM_PACKED)
+        blst_fp { l: subtract_p_once(self.0) }.mul(&FROM_PACKED)
     }
 
     fn negated(&self) -> Self {
-        let mut limbs = [0; 8];
-        let mut borrow = 0;
-        for (limb, (minuend, subtrahend)) in limbs.iter_mut().zip(TWO_P.iter().zip(&self.0)) {
-            let difference = minuend.wrapping_sub(*subtrahend).wrapping_sub(borrow);
-            *limb = difference & LIMB_MASK;
-            borrow = difference >> 63;
-        }
-        Element(limbs)
+        Element(difference(&sum(&MODULUS, &MODULUS), &self.0).0)
     }
 
     fn is_blank(&self) -> bool {
-        // The first limb alone nearly always decides.
-        self.0[0] == 0 && *self == Self::BLANK
+        self.0.iter().fold(0, |all, word| all | word) == 0
     }
 }
 
@@ -73,23 +57,37 @@ impl Stored<WIDE> for Element {
     #[inline]
     #[target_feature(enable = "avx512f,avx512ifma")]
     unsafe fn gather(elements: [&Self; 8]) -> Lanes<WIDE> {
-        let mut rows = [_mm512_setzero_si512(); 8];
-        for (row, element) in rows.iter_mut().zip(elements) {
-            // SAFETY: `element` is valid for reads of 64 bytes. Its type is aligned to 64 bytes.
-            *row = unsafe { _mm512_load_si512(element.0.as_ptr().cast()) };
-        }
-        transposed(&rows)
+        let [a, b, c, d] = loaded(elements.map(|Element([lower @ .., _, _])| lower));
+        let [_, _, e, f] = loaded(elements.map(|Element([_, _, upper @ ..])| upper));
+        [
+            limb(a),
+            limb(or(shr::<52>(a), shl::<12>(b))),
+            limb(or(shr::<40>(b), shl::<24>(c))),
+            limb(or(shr::<28>(c), shl::<36>(d))),
+            limb(or(shr::<16>(d), shl::<48>(e))),
+            limb(shr::<4>(e)),
+            limb(or(shr::<56>(e), shl::<8>(f))),
+            shr::<44>(f),
+        ]
     }
 
+    /// The numbers must be below 2^384.
     #[inline]
     #[target_feature(enable = "avx512f,avx512ifma")]
-    unsafe fn scattered(lanes: &Lanes<WIDE>) -> [Self; 8] {
-        let mut elements = [Self::BLANK; 8];
-        for (element, row) in elements.iter_mut().zip(transposed(lanes)) {
-            // SAFETY: `element` is valid for writes of 64 bytes. Its type is aligned to 64 bytes.
-            unsafe { _mm512_store_si512(element.0.as_mut_ptr().cast(), row) };
-        }
-        elements
+    unsafe fn scattered(&[a, b, c, d, e, f, g, h]: &Lanes<WIDE>) -> [Self; 8] {
+        let lower = stored(&[
+            or(a, shl::<52>(b)),
+            or(shr::<12>(b), shl::<40>(c)),
+            or(shr::<24>(c), shl::<28>(d)),
+            or(shr::<36>(d), shl::<16>(e)),
+        ]);
+        let fifth = or(or(shr::<48>(e), shl::<4>(f)), shl::<56>(g));
+        let sixth = or(shr::<8>(g), shl::<44>(h));
+        let upper = stored(&[fifth, sixth, fifth, sixth]);
+        std::array::from_fn(|i| {
+            let [[a, b, c, d], [e, f, ..]] = [lower[i], upper[i]];
+            Element([a, b, c, d, e, f])
+        })
     }
 }
 
