@@ -70,12 +70,11 @@ impl fmt::Display for Bn254Part {
                 "has the constants of BN254, and its security on BLS12-381 is unknown"
             }
         };
+        // A file for BN254 may come from circomlib 3 already, and then needs only the other prime.
         let remedy = match self {
-            Self::BabyJubjub => "circomlib 3, which has Jubjub there",
-            Self::AliasCheck | Self::Sign => "circomlib 3, which has 255 bits there",
-            Self::Poseidon => "circomlib 3, which has constants for that curve",
-            Self::Mimc7 | Self::MimcSponge => "the Poseidon of circomlib 3",
+            Self::Mimc7 | Self::MimcSponge => "use the Poseidon of circomlib 3",
+            _ => "compile with circomlib 3 and `--prime bls12381`",
         };
-        write!(f, "{} {fault}: use {remedy}", self.title())
+        write!(f, "{} {fault}: {remedy}", self.title())
     }
 }
