@@ -41,8 +41,8 @@ const IMAGED_BASES_MAX: usize = 1 << 16;
 /// Number of images that one task computes.
 const TASK_IMAGES: usize = 4 << 10;
 
-/// The parts for which images of `bases` bases are kept. The images for four parts would take longer
-/// to make than they save in a proof, so only tables have them.
+/// The parts for which images of `bases` bases are kept. The images for four parts would take
+/// longer to make than they save in a proof, so only tables have them.
 const fn imaged_parts(bases: usize) -> Parts {
     if bases > IMAGED_BASES_MAX { Parts::One } else { Parts::Two }
 }

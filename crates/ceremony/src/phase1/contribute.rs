@@ -54,7 +54,8 @@ pub(crate) fn contribute<E: Engine>(
     let challenge =
         last.map_or_else(|| first_challenge::<E>(power, watch), |it| Ok(it.next_challenge))?;
     let (factors, proofs) = Proofs::<E>::draw(&mut derived, &challenge, watch)?;
-    // A point outside of its group would give away a part of a secret. `check_input` has found none.
+    // A point outside of its group would give away a part of a secret. `check_input` has found
+    // none.
     let required = if is_secret { Required::OnCurve } else { Required::InSubgroup };
     let mut lists = Lists { old, required, hash: Resumable::new(), tau: &factors[0], watch };
     lists.hash.update(&challenge);

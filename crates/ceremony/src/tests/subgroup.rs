@@ -124,7 +124,7 @@ fn assert_no_contribution_takes_it<A: Point>(list: List) {
     let with_x = |x: u64| A::with_x(x.into(), false).filter(|point| !point.is_in_subgroup());
     let end = section(&ptau, list as u32).end;
     ptau[end - A::BYTES..end].copy_from_slice(&to_zkey(&[(1..).find_map(with_x).unwrap()]));
-    for contributor in [RANDOM, by(&beacon(1))] {
+    for contributor in [RANDOM, by(&beacon(10))] {
         let error = with_contribution(&ptau, contributor).unwrap_err().to_string();
         let place = format!("of section {}", list as u32);
         assert!(error.contains(&place) && error.ends_with(OUTSIDE_SUBGROUP), "{error}");

@@ -105,7 +105,8 @@ fn sums_of_short_multiples_are_right_at_every_length_and_with_equal_and_opposite
                 _ => u128::from(rng.next_u64()) << 64 | u128::from(rng.next_u64()),
             })
             .collect();
-        // Some points are equal, some opposite and some the identity, with equal factors among them.
+        // Some points are equal, some opposite and some the identity, with equal factors among
+        // them.
         let points: Vec<G1Affine> = (0..len)
             .map(|place| {
                 g1(&if place % 3 == 0 {

@@ -26,8 +26,8 @@ impl<F: Prime254> Fma254<F> {
 impl<F: Prime254> Lazy for Fma254<F> {
     const RADIX_BITS: i32 = 255;
     const IS_TIGHT: bool = true;
-    /// Whether the modulus has 255 bits. Then a product of two reduced elements is below 0.73 p, and
-    /// the product of two factors' bounds must be below 0.65.
+    /// Whether the modulus has 255 bits. Then a product of two reduced elements is below 0.73 p,
+    /// and the product of two factors' bounds must be below 0.65.
     const IS_FULL: bool = F::MODULUS[3] >> 62 != 0;
     type Fixed = Fixed;
 

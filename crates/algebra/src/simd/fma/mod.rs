@@ -129,8 +129,8 @@ impl<F: Limbed<L>, E: Stored<L, Field = F>, const L: usize> Fma<E, L> {
     }
 }
 
-/// An operation that is inlined, except for BLS12-381 in WebAssembly. A call is slower, but pages on
-/// BN254 download that code too.
+/// An operation that is inlined, except for BLS12-381 in WebAssembly. A call is slower, but pages
+/// on BN254 download that code too.
 macro_rules! inlined {
     ($operation:expr) => {
         match cfg!(target_arch = "wasm32") && Self::IS_OF_BLS12_381 {

@@ -26,8 +26,8 @@ pub(super) trait Formula<const N: usize, const L: usize>: Copy {
     );
 }
 
-/// Implements [`Formula`] from the rows that begin at sum L - 2, the assembly's names for these rows
-/// and for halves of the factors, and the steps.
+/// Implements [`Formula`] from the rows that begin at sum L - 2, the assembly's names for these
+/// rows and for halves of the factors, and the steps.
 ///
 /// The number after a step is its limb or digit. Those in brackets are the sums that get terms.
 /// Each term in a second pair of brackets is the first to reach the sum above.

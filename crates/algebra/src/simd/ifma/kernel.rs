@@ -174,8 +174,8 @@ fn divided<F: Limbed<L>, const L: usize>(mut columns: Columns<L>) -> Lanes<L> {
     folded_divided::<F, L>(columns)
 }
 
-/// Divides the number in the columns that are not [`folded`] by R. That includes the multiples of p that
-/// folding has added, which leaves less than 2^-50 p of them.
+/// Divides the number in the columns that are not [`folded`] by R. That includes the multiples of p
+/// that folding has added, which leaves less than 2^-50 p of them.
 #[inline]
 #[target_feature(enable = "avx512f,avx512ifma")]
 fn folded_divided<F: Limbed<L>, const L: usize>(mut columns: Columns<L>) -> Lanes<L> {
