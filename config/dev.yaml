@@ -218,10 +218,9 @@ prover:
   # Maximum disk space for compiled witness generators, in `generator-cache` in `storage.data_dir`.
   # They shorten the first task after a restart. 0 turns this cache off.
   generator_cache_bytes_max: 1GiB
-  # Maximum memory for the proving keys of all circuits. A `.zkey` takes about its file size on
-  # BN254, and 1.3 times as much on BLS12-381. With 60 terms in a constraint, it takes a third. The
-  # key of a Merkle circuit takes up to 5 times its size. The least recently used keys are evicted
-  # first. A single larger key is still loaded.
+  # Maximum memory for the proving keys of all circuits. A `.zkey` takes about its file size. With
+  # 60 terms in a constraint, it takes a third. The key of a Merkle circuit takes up to 5 times its
+  # size. The least recently used keys are evicted first. A single larger key is still loaded.
   keys_memory_bytes_max: 2GiB
   # Maximum memory for precomputed MSM tables. Keys that are used often get them, a `.zkey` up to
   # 2^16 constraints. It is part of `prover.keys_memory_bytes_max`. 0 turns the tables off.
