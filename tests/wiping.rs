@@ -189,7 +189,9 @@ fn a_proof_overwrites_all_memory_that_it_gives_back() {
             for pool in &pools {
                 let prove =
                     || prover.prove(circuit.clone(), &mut OsRng, &Stop::new()).map(|_| ()).unwrap();
-                // The first proof makes data that all proofs share. That data does not count.
+                // The first proof makes data that all proofs share, and the second the verifier's
+                // tables of the key's points. That data does not count.
+                pool.install(prove);
                 pool.install(prove);
                 let found = pool.install(|| found_in(&LOOKS_FOR_ANYTHING, prove));
                 let threads = pool.current_num_threads();
