@@ -124,7 +124,7 @@ def starts(circuit: Circuit) -> list[Row]:
         return cluster.start_all().task(circuit)
 
     def development_key(cluster: Cluster) -> Cost:
-        # The release d6365a7f makes such a key without the option.
+        # The last release makes such a key without the option.
         option = [word for word in ["--dev-key"] if word in run([cluster.zkpnet, "circuit", "add", "--help"], cluster.home)]
         cost, _ = cluster.command("circuit", "add", "--name", CIRCUIT, circuit.file("circuit.r1cs"), *option)
         key = cluster.home / "key.json"

@@ -44,7 +44,7 @@ export async function addCircuit(service, name, files, options) {
     const path = `uploads/${"0".repeat(64)}?bytes=${size}&kind=${kind}`;
     if (size > ASKED_BYTES_MIN) await service.call("GET", path);
   }
-  // The release d6365a7f refuses `dev_key`, even if it is false.
+  // A server that is not upgraded yet refuses `dev_key`, even if it is false.
   /** @type {Record<string, unknown>} */
   const body = { name, replace: replace || undefined, allow_test_key: allowTestKey || undefined };
   body.allow_bn254_parts = allowBn254Parts || undefined;

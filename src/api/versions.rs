@@ -18,7 +18,7 @@ pub struct VersionDocument {
     /// The circuit's `version`.
     #[schema(example = "3fa1c05b6d7e8f90")]
     pub version: String,
-    /// When it last became the current one. Absent if that was under an earlier release.
+    /// When it last became the current one. Absent if that is not recorded.
     #[schema(format = DateTime)]
     pub since: Option<String>,
     /// The digest of the verifying key. Absent while the key is being made.

@@ -139,7 +139,7 @@ pub(super) const TASK_COLUMNS: &str = "\
     a.attempts, a.workers, a.granted, a.started, a.ended, a.outcomes, a.kinds, a.messages, \
     l.label_names, l.label_values";
 
-/// The further columns of a task since version 3 of the schema.
+/// The further columns of a task, which the last release's schema lacks.
 pub(super) const TIME_COLUMNS: &str =
     "t.submitted_by, t.cpu_us, t.waiting_ms, t.fetching_ms, t.loading_ms, t.witness_ms, t.proof_ms";
 /// What stands for them during an upgrade, when the schema is still that of the last release.

@@ -6,10 +6,10 @@
 //! pieces has 4 bytes of length, and then the bytes. A length of 0 ends the pieces. The BLAKE3 hash
 //! of the kind and the bytes follows.
 //!
-//! The manifest is the last part, and nothing follows it, so a file without a
-//! manifest was cut short. The manifest lists the hashes of the other parts. No part can therefore
-//! be removed or replaced by a part of another file. It also lists the blobs whose loss was
-//! accepted for this backup, in a field that earlier releases ignore.
+//! The manifest is the last part, and nothing follows it, so a file without a manifest was cut
+//! short. The manifest lists the hashes of the other parts. No part can therefore be removed or
+//! replaced by a part of another file. It also lists the blobs whose loss was accepted for this
+//! backup.
 
 use serde::{Deserialize, Serialize};
 use std::fs::File;

@@ -66,8 +66,8 @@ struct VerifyArgs {
     /// The backup, or - for standard input
     #[arg(value_name = "FILE")]
     file: PathBuf,
-    /// The data key (storage.key_file); only a backup of a cluster that is not upgraded to the
-    /// ledger's rules 6 needs it, to check its large inputs
+    /// The data key (storage.key_file); needed only if the command reports that large inputs were
+    /// not checked
     #[arg(long, value_name = "FILE")]
     key_file: Option<PathBuf>,
     /// Output format
@@ -87,8 +87,8 @@ struct TakeArgs {
     /// that need them fail
     #[arg(long)]
     accept_loss: bool,
-    /// The data key (storage.key_file); only a backup of a cluster that is not upgraded to the
-    /// ledger's rules 6 needs it, to check its large inputs
+    /// The data key (storage.key_file); needed only if the command reports that large inputs were
+    /// not checked
     #[arg(long, value_name = "FILE")]
     key_file: Option<PathBuf>,
     #[command(flatten)]

@@ -244,7 +244,7 @@ impl ProblemCode {
     }
 }
 
-/// The body of every error: RFC 9457, with the fields `success` and `error` for older clients.
+/// The body of every error: RFC 9457, with the further fields `success` and `error`.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct ProblemBody {
     /// Identifies the kind of error: `urn:zkpnet:problem:` followed by the code.

@@ -56,7 +56,7 @@ impl FailureKind {
 pub enum SelfTest {
     Passed,
     Failed,
-    /// Older workers send none.
+    /// The report has none.
     Missing,
 }
 

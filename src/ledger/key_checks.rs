@@ -1,7 +1,7 @@
 //! The origins of keys, and the checks that they rest on.
 //!
-//! A key without the record of a check has its origin from an earlier release, whose check had
-//! gaps. It keeps that origin until a user has it checked again.
+//! A stored key may lack the record of a check. Its origin then rests on a check with gaps. It
+//! keeps that origin until a user has it checked again.
 
 use super::blob_records::{BlobKey, BlobRecord, KeyCheck, KeyReport};
 use super::command::{CheckedKey, KeyChange};

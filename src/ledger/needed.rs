@@ -71,8 +71,8 @@ impl Ledger {
         self.blobs.get(&BlobKey::Complete).is_some()
     }
 
-    /// The open and failed tasks whose input may be a blob that no record names. Before version 6
-    /// of the rules, only the sealed input had the digest.
+    /// The open and failed tasks whose input may be a blob that no record names. Only the sealed
+    /// input then has the digest.
     pub fn tasks_with_unknown_inputs(&self) -> impl Iterator<Item = &Task> {
         let tasks = (!self.knows_all_blobs()).then(|| self.tasks.values()).into_iter().flatten();
         tasks.map(|task| &**task).filter(|task| {
@@ -186,8 +186,8 @@ impl Ledger {
         self.usage(tenant).input_bytes.saturating_add(in_blobs)
     }
 
-    /// The files that count for one tenant, or for each. Since version 6 of the rules a file counts
-    /// once. Earlier versions count it for each use, which the number in the key tells apart.
+    /// The files that count for one tenant, or for each. A file counts once if the rules record
+    /// blobs. Otherwise it counts for each use, which the number in the key tells apart.
     fn stored_files<'a>(
         &self,
         tenant: Option<TenantId>,

@@ -195,7 +195,8 @@ pub struct Task {
     /// So many of the first public signals are outputs of inputs that are not kept. They are
     /// deleted if the task ends without a proof.
     pub secret_outputs: Option<u32>,
-    /// The idempotency keys that refer to this task. Only version 1 of the rules gave it several.
+    /// The idempotency keys that refer to this task. Only a task of the first rules can have
+    /// several.
     pub idempotency_keys: Vec<IdempotencyKey>,
     /// Stands for the inputs of the request with the idempotency key. A task that was accepted
     /// under earlier rules has none.
@@ -374,7 +375,7 @@ pub enum FailureKind {
     /// The stored input cannot be decrypted or decoded.
     InputUnreadable,
     WitnessUnsatisfied,
-    /// The witness generator crashed. Older workers also say this at one of their limits.
+    /// The witness generator crashed. In a stored task, this may also stand for a worker's limit.
     GeneratorFailed,
     /// The circuit's files cannot be loaded, or its key and its constraints differ.
     CircuitUnusable,

@@ -291,8 +291,8 @@ impl Ledger {
             None if self.current_version(&task.circuit).is_some() => return None,
             None => (self.user_circuits.get(&task.circuit)?, self.circuits.get(&task.circuit)),
         };
-        // Earlier rules did not record versions, and a restored backup uses sequence numbers again.
-        // So the proof's key must belong to the same constraints, too.
+        // Earlier rules record no versions, and a restored backup uses sequence numbers again. So
+        // the proof's key must belong to the same constraints, too.
         let TaskState::Completed { verifying_key, .. } = task.state else {
             return (task.is_open() || !self.may_be_of_another(task, circuit)).then_some(circuit);
         };

@@ -331,7 +331,7 @@ pub struct RaftConfig {
     /// has failed for another interval.
     pub erase_every: Duration,
     /// The newest version of the ledger's rules that this node supports. Set it below the build's
-    /// own version to keep a cluster on the older rules. The earlier build can then still be
+    /// own version to keep a cluster on the older rules. The last release can then still be
     /// installed again.
     pub rules_max: RulesVersion,
     pub wall_clock: fn() -> UnixMillis,

@@ -40,8 +40,8 @@ pub(super) const BODIES: TableDefinition<'_, &[u8], &[u8]> = TableDefinition::ne
 /// [`Progress`] under [`PROGRESS`] and [`ERASED`].
 pub(super) const META: TableDefinition<'_, &str, &[u8]> = TableDefinition::new("meta");
 const PROGRESS: &str = "progress";
-/// The latest progress at which the node's files had no deleted input. An earlier release ignores
-/// this row, so it is behind after such a release has applied anything.
+/// The latest progress at which the node's files had no deleted input. The last release ignores
+/// this row, so it is behind after that release has applied anything.
 const ERASED: &str = "erased";
 
 /// Size of redb's cache for this file. The records are in memory as the ledger, so the cache serves

@@ -9,7 +9,7 @@
 //! number of the key comes before the nonce, so that a key can be replaced while inputs wait. A
 //! node has a list of keys: the first one encrypts, and all of them can decrypt. The caller chooses
 //! a length to which inputs are padded, because the length could reveal something about the input.
-//! Version 0.1.0 wrote neither key numbers nor padding. Its inputs can still be decrypted.
+//! A stored input may have neither a key number nor padding, and can be decrypted too.
 //!
 //! A large input is in a file of its own (`input_file`). An input that is not kept has a key of its
 //! own (`held`). The inputs of a retry are compared by keyed hashes (`tags`).
@@ -33,8 +33,8 @@ use zkpnet_ledger::{Digest, TaskId, TaskOptions, TenantId};
 use zkpnet_proof::CircuitInput;
 use zkpnet_system::write_private;
 
-/// The prefix of a sealed input with a key number. A nonce of version 0.1.0 has the same prefix
-/// once in 2^32 times, so both formats are tried.
+/// The prefix of a sealed input with a key number. The nonce of an input without one has the same
+/// prefix once in 2^32 times, so both formats are tried.
 const NUMBERED: [u8; 4] = *b"zkp2";
 const NUMBER_BYTES: usize = 8;
 /// The most keys in one file: the current key and earlier ones.
@@ -343,7 +343,7 @@ impl DataKey {
         if let Some(filled) = named.and_then(|(key, rest)| key.decrypt(task, rest)) {
             return Opened::from_filled(filled).ok_or(OpenError::Unreadable);
         }
-        // Version 0.1.0 encrypted only the input.
+        // A stored input may have neither a key number nor padding.
         let by_any = keys().find_map(|key| key.decrypt(task, sealed));
         let by_any = by_any.map(|input| Opened { input, room: 0 });
         let is_of_another_key = numbered.is_some() && named.is_none();

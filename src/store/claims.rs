@@ -1,5 +1,5 @@
-//! Before version 6 of the ledger's rules, a small file in the store says that a tenant has
-//! uploaded another file. The leader reads such claims once, and notes them in the ledger.
+//! A store may have claims: small files that each say that a tenant has uploaded another file. The
+//! leader reads them once, and notes them in the ledger.
 
 use super::Store;
 use sha2::{Digest as _, Sha256};

@@ -12,7 +12,7 @@
 //! | `UUID.part` | a blob that this node is making |
 //! | `DIGEST.damaged` | a blob that no longer has its digest |
 //!
-//! The store also reads the keys that earlier releases and operators put into `storage.keys_dir`
+//! The store also reads the keys that the last release and operators put into `storage.keys_dir`
 //! (`old_keys.rs`).
 //!
 //! All functions of [`Store`] do blocking file I/O, so callers need a thread of their own for them.

@@ -1,15 +1,16 @@
-//! The forms in which d6365a7f and earlier releases keep and send a key in bellman's format. No
-//! other module knows them.
+//! The forms in which the last release keeps and sends a key in bellman's format. No other module
+//! knows them.
 //!
 //! - A **pair** is `DIGEST.params` (the key) and `DIGEST.json` (its manifest), directly in
 //!   `storage.keys_dir`. The manifest is written last, so if it can be read, its key is complete.
 //! - A **bundle** is the length of the manifest (four bytes, little-endian), the manifest, and the
-//!   key. A pair travels as a bundle, to other nodes and into backups. Workers of d6365a7f can read
-//!   nothing else.
+//!   key. A pair travels as a bundle, to other nodes and into backups. A worker that is not
+//!   upgraded yet can read nothing else.
 //!
-//! Until the ledger is upgraded, a coordinator has its keys only as pairs, because d6365a7f would
-//! take the blob for a damaged file. Afterwards it copies the pairs that the ledger needs into
-//! blobs. It never deletes a sound pair, because operators put pairs into the folder themselves.
+//! Until the ledger is upgraded, a coordinator has its keys only as pairs, because the last release
+//! would take the blob for a damaged file. Afterwards it copies the pairs that the ledger needs
+//! into blobs. It never deletes a sound pair, because operators put pairs into the folder
+//! themselves.
 
 use super::hash::digest_by;
 use super::key_file::{KeyFile, not_a_key};
@@ -248,7 +249,7 @@ impl Store {
     }
 
     /// Only a node with an upgraded ledger sends a key without a manifest. A worker that goes back
-    /// to d6365a7f fetches its keys again.
+    /// to the last release fetches its keys again.
     pub(super) fn layout_of_sent(&self, sent: &[u8]) -> KeyLayout {
         if is_bundle(sent) && !self.is_cache() { KeyLayout::Pair } else { KeyLayout::Blob }
     }
@@ -278,7 +279,7 @@ impl Store {
 }
 
 impl Outgoing {
-    /// The key with this record as a bundle, for a worker of d6365a7f.
+    /// The key with this record as a bundle, for a worker that is not upgraded yet.
     ///
     /// # Errors
     /// Fails if the record gives no manifest.

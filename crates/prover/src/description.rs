@@ -34,8 +34,7 @@ pub struct Description {
     pub only_for_bn254: Option<String>,
 }
 
-/// What the ledger stores about a circuit since version 5 of its rules. Earlier versions store
-/// only the description.
+/// What the ledger stores about a circuit. A stored circuit may have only the description.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[expect(clippy::exhaustive_structs)]
 pub struct Details {

@@ -1,7 +1,7 @@
 //! Finds stored keys with which anyone can forge proofs, and gives them the origin `dev`.
 //!
-//! Earlier releases accepted some of these keys, such as one whose only contributions are beacons.
-//! The leader reads the beginning and the list of contributions of each key once.
+//! Stored data may have such a key, for example one whose only contributions are beacons. The
+//! leader reads the beginning and the list of contributions of each key once.
 
 use super::files::{BucketLink, Peers};
 use super::raft_node::RaftNodeHandle;
@@ -41,8 +41,8 @@ pub(super) async fn audit_next(
     let is_current = raft.with_ledger(|ledger| ledger.circuit(&circuit) == Some(&key));
     // Only a `.zkey` lists its contributions.
     let is_zkey = circuit.conventions().key_format == BlobKind::File;
-    // Keys reach a bucket long after the first leader of this release has read them. Downloading
-    // them all would take gigabytes after every election.
+    // Keys reach a bucket long after a leader has first read them. Downloading them all would take
+    // gigabytes after every election.
     let fetches = is_current && is_zkey && !peers.bucket().is_some_and(BucketLink::is_relied_on);
     if fetches && peers.obtain(BlobId::file(proving_key)).await.is_err() {
         return Audit::Missing(proving_key);

@@ -43,8 +43,8 @@ use std::time::Duration;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc2822;
 
-/// How long an idle connection is kept. The client must close first. A burst leaves connections
-/// that never carried a request, and servers up to version 0.3 end those after 10 s.
+/// How long an idle connection is kept. The client must close first. That includes connections that
+/// never carried a request, which a burst leaves behind.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The longest head of an answer, in bytes.
 const HEAD_BYTES_MAX: usize = 64 << 10;

@@ -8,8 +8,8 @@ use serde::Serialize;
 /// A quarter of what a gateway accepts.
 pub(super) const PAGE_BYTES: usize = 4 << 20;
 
-/// The size of a page for lists that released programs take for complete. Clients ask with a
-/// header, because released servers refuse an unknown query.
+/// The size of a page for lists that are complete unless the client asks for pages. It asks with a
+/// header, because a server refuses a query that it does not know.
 pub(super) fn requested_bytes(request: &HttpRequest) -> usize {
     let mut accepted = request.headers().get_all(ACCEPT).filter_map(|value| value.to_str().ok());
     if accepted.any(|value| value.contains("pages=true")) { PAGE_BYTES } else { usize::MAX }

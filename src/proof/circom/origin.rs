@@ -15,7 +15,7 @@ pub struct Standing {
     pub remark: Option<String>,
     pub is_prepared: bool,
     /// Whether [`recheck`] has found that delta repeats a secret of the first phase. No damaged
-    /// `.ptau` leads to this, and version 0.3 missed it. So it overrules a recorded check.
+    /// `.ptau` leads to this, and a recorded check may have missed it. So it overrules that check.
     pub has_repeated_secret: bool,
 }
 

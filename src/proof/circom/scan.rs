@@ -28,7 +28,7 @@ impl WitnessScan {
     /// Fails if the circuit has no witness of so many bytes.
     pub fn new(details: &Details, bytes: u64) -> Result<Self, WitnessError> {
         let values = bytes.saturating_sub(HEADER_BYTES as u64) / VALUE_BYTES as u64;
-        // Earlier releases did not store the number of wires.
+        // A stored circuit may lack the number of wires.
         let wires = details.wires.unwrap_or(u32::try_from(values).unwrap_or(u32::MAX));
         let expected = HEADER_BYTES as u64 + u64::from(wires) * VALUE_BYTES as u64;
         if bytes != expected {

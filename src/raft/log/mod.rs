@@ -362,7 +362,8 @@ impl LogView {
         Some(self.log.upgrade()?.file.clone())
     }
 
-    /// Allows the journal. An older release does not know it, and would lack its entries.
+    /// Allows the journal. Call this only under rules that are served. With older ones, the node
+    /// may go back to a program that ignores the journal and would lack its entries.
     pub(super) fn use_journal(&self) {
         self.keep.lock().may_use_journal = true;
     }

@@ -101,7 +101,7 @@ fn copy_files(from: &Path, to: &Path) -> Result<(), StoreError> {
         };
         fs::copy(&file, to.join(name)).map_err(file_error(&file, "copying"))?;
     }
-    // A member of an older release has no journal.
+    // A data folder may have no journal.
     let journal = from.join("raft.journal");
     if journal.exists() {
         fs::copy(&journal, to.join("raft.journal")).map_err(file_error(&journal, "copying"))?;

@@ -56,14 +56,14 @@ pub enum PeerRequest {
     Assign(NodeAssignment),
     /// An operator moves the receiver. It is to connect to these members, at these addresses.
     Introduce(BTreeMap<NodeId, String>),
-    /// Asks the leader to end a login. Members know this from version 6 of the rules on.
+    /// Asks the leader to end a login.
     SignOut { key: KeyId, ends_at: UnixMillis },
-    /// Tells the leader of proofs that clients have received. Members know this from version 9 of
-    /// the rules on.
+    /// Tells the leader of proofs that clients have received. A member that is not upgraded yet
+    /// does not know this.
     Received(Vec<zkpnet_ledger::TaskId>),
     /// A part of what the leader of `term` passes to its successor before [`Self::TakeOver`]. A
-    /// transport sends it only where no other machine can read it. Members know this from version 9
-    /// of the rules on.
+    /// transport sends it only where no other machine can read it. A member that is not upgraded
+    /// yet does not know this.
     Secret { term: Term, part: Secret },
 }
 
@@ -122,7 +122,7 @@ pub struct PeerReport {
     pub will_found: bool,
     /// Digest of its list of initial members, if it has one.
     pub first_members: Option<Digest>,
-    /// Facts that later versions have added.
+    /// The facts that can be extended.
     #[serde(with = "facts")]
     pub facts: PeerFacts,
 }
@@ -272,11 +272,9 @@ pub enum KeyRequest {
         /// The offset of the piece's first byte.
         offset: u64,
     },
-    /// Like `Hold`, for the file of a user's circuit. Members know this from version 3 of the
-    /// ledger's rules on.
+    /// Like `Hold`, for the file of a user's circuit.
     HoldFile { digest: Digest },
-    /// Asks which of these blobs the receiver lacks. Members know this from version 6 of the rules
-    /// on.
+    /// Asks which of these blobs the receiver lacks.
     Stock { blobs: Vec<BlobId> },
 }
 

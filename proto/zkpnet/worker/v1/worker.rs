@@ -36,8 +36,8 @@ pub struct WorkRequest {
     /// among them. Empty: every name counts.
     #[prost(bytes = "vec", repeated, tag = "10")]
     pub held_digests: ::prost::alloc::vec::Vec<::prost::alloc::vec::Vec<u8>>,
-    /// A restricted worker has its name here and leaves `worker` empty, so that coordinators of
-    /// earlier versions refuse it.
+    /// A restricted worker has its name here and leaves `worker` empty, so that a coordinator
+    /// that is not upgraded yet refuses it.
     #[prost(message, optional, tag = "21")]
     pub restricted: ::core::option::Option<Restricted>,
 }
@@ -309,7 +309,8 @@ pub struct Effort {
     #[prost(uint32, tag = "6")]
     pub proof_ms: u32,
 }
-/// The work has stopped after a revocation. Coordinators of earlier versions answer INVALID_ARGUMENT.
+/// The work has stopped after a revocation. A coordinator that is not upgraded yet answers
+/// INVALID_ARGUMENT.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Stopped {}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
@@ -479,7 +480,7 @@ pub struct FetchKeyRequest {
     /// BLAKE3 of the proving key's file.
     #[prost(bytes = "vec", tag = "1")]
     pub digest: ::prost::alloc::vec::Vec<u8>,
-    /// The first byte that the worker lacks. Coordinators of earlier versions send all bytes.
+    /// The first byte that the worker lacks.
     #[prost(uint64, tag = "2")]
     pub offset: u64,
     /// Whether the worker can download the file from a URL instead.
@@ -501,7 +502,7 @@ pub struct KeyPiece {
     /// The length of the whole file or bundle.
     #[prost(uint64, tag = "2")]
     pub bytes_total: u64,
-    /// The position of these bytes. Coordinators of earlier versions always send 0.
+    /// The position of these bytes.
     #[prost(uint64, tag = "3")]
     pub offset: u64,
     /// A signed URL of the whole file, for an hour. Such a piece is the only one, and has no bytes. If
@@ -802,8 +803,8 @@ pub mod worker_client {
                 .insert(GrpcMethod::new("zkpnet.worker.v1.Worker", "Files"));
             self.inner.unary(req, path, codec).await
         }
-        /// Asks for a key to prepare, and reports on the one that the worker has. Coordinators of earlier
-        /// versions answer UNIMPLEMENTED, which is no reason to leave them.
+        /// Asks for a key to prepare, and reports on the one that the worker has. The answer
+        /// UNIMPLEMENTED is no reason to leave a coordinator.
         pub async fn prepare(
             &mut self,
             request: impl tonic::IntoRequest<super::PrepareRequest>,
@@ -825,7 +826,7 @@ pub mod worker_client {
                 .insert(GrpcMethod::new("zkpnet.worker.v1.Worker", "Prepare"));
             self.inner.unary(req, path, codec).await
         }
-        /// Names the coordinator's cluster. Coordinators of earlier versions answer UNIMPLEMENTED.
+        /// Names the coordinator's cluster.
         pub async fn cluster(
             &mut self,
             request: impl tonic::IntoRequest<super::ClusterRequest>,
@@ -948,13 +949,13 @@ pub mod worker_server {
             &self,
             request: tonic::Request<super::FilesRequest>,
         ) -> std::result::Result<tonic::Response<super::FilesReply>, tonic::Status>;
-        /// Asks for a key to prepare, and reports on the one that the worker has. Coordinators of earlier
-        /// versions answer UNIMPLEMENTED, which is no reason to leave them.
+        /// Asks for a key to prepare, and reports on the one that the worker has. The answer
+        /// UNIMPLEMENTED is no reason to leave a coordinator.
         async fn prepare(
             &self,
             request: tonic::Request<super::PrepareRequest>,
         ) -> std::result::Result<tonic::Response<super::PrepareReply>, tonic::Status>;
-        /// Names the coordinator's cluster. Coordinators of earlier versions answer UNIMPLEMENTED.
+        /// Names the coordinator's cluster.
         async fn cluster(
             &self,
             request: tonic::Request<super::ClusterRequest>,

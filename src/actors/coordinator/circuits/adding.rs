@@ -47,7 +47,7 @@ impl CircuitService {
     ) -> Result<Step<UserCircuitView>, CircuitError> {
         self.require_leader().await?;
         self.require_wanted_key(&new, &options)?;
-        // An older coordinator would ignore the list when it leads.
+        // A coordinator that is not upgraded yet would ignore the list when it leads.
         if options.inputs.is_some() && new.sym.is_none() && !self.raft.is_upgraded().await {
             let reason = "a list of inputs without a .sym needs version 9 of the ledger's rules: \
                           upgrade all coordinators, and check `raft.ledger_rules_max`";

@@ -215,7 +215,7 @@ impl Checker {
     fn with_calculator(self, sources: Sources, key: Option<PathBuf>) -> Result<Self, CircuitError> {
         let refused = |refusal: LoadError| match refusal.file {
             _ if refusal.is_of_system() => refusal.into(),
-            // An earlier release took the names on trust.
+            // A stored circuit's names may never have been checked.
             "sym" => CircuitError::Conflict(format!(
                 "{refusal}; add the circuit again with its own .sym, or without one (`--replace`)"
             )),

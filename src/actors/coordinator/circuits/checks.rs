@@ -184,8 +184,8 @@ impl CircuitService {
     }
 
     /// The public signals of inputs that should repeat an earlier task, as its own version of the
-    /// circuit reads them. `None` if they do not fit that version. Until a cluster adopts version 9
-    /// of the rules, nothing else can be compared.
+    /// circuit reads them. `None` if they do not fit that version. Until the cluster is upgraded,
+    /// nothing else can be compared.
     pub(crate) async fn signals_of_retry(
         &self,
         client: WaitingClient,

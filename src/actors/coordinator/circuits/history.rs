@@ -9,7 +9,7 @@ use zkpnet_proof::KeyOrigin;
 /// One version with one key.
 pub struct HistoryEntry {
     pub version: VersionName,
-    /// When it became the current one. `None` if that was under an earlier release.
+    /// When it became the current one. `None` if that is not recorded.
     pub since: Option<UnixMillis>,
     pub key: Option<KeyLabel>,
     /// `None` if the circuit can go back to it.

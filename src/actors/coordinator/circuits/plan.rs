@@ -156,7 +156,7 @@ impl CircuitService {
             return Some(checked != Checked::Form);
         }
         self.raft.with_ledger(|ledger| {
-            // The task is of earlier rules, under which the size decided.
+            // The task is of earlier rules, under which the size decides.
             let circuit = ledger.task(task.id).and(ledger.circuit_of(task))?;
             let details = details(circuit)?;
             let is_small = Size::of(circuit, ledger.key_of(task), &details) == Size::Small;

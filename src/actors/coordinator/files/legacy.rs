@@ -1,5 +1,5 @@
-//! Blobs that were stored before version 6 of the ledger's rules. The digest of such an input is
-//! only in its task's sealed bytes, and a tenant's claim to an upload is a file.
+//! Stored blobs that the ledger has no record of. The digest of such an input is only in its task's
+//! sealed bytes, and a tenant's claim to an upload is a file.
 //!
 //! The leader notes all this in the ledger, once. Until then, every coordinator opens the sealed
 //! inputs to learn what it needs.
@@ -156,7 +156,7 @@ impl Blobs {
         self.peers.with_store(FilesAtStart::from_store).await.unwrap_or_default()
     }
 
-    /// Notes in the ledger every blob that earlier rules did not record. Only the leader can.
+    /// Notes in the ledger every blob that it has no record of. Only the leader can.
     pub(super) async fn note_earlier(&self, inherited: FilesAtStart) -> Result<(), BlobError> {
         let note = async |inputs, keys, others| {
             let note = BlobCommand::Note { inputs, keys, others, at: self.raft.now() };

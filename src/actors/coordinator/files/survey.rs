@@ -45,7 +45,7 @@ impl Blobs {
             link.knowledge().is_alone = is_alone;
         }
         let (needed, hindrance) = self.needed_as_far_as_known().await;
-        // Another coordinator with this folder may still run an earlier release.
+        // Another coordinator with this folder may not be upgraded yet.
         if is_alone && self.raft.with_ledger(KeyLayout::for_ledger) == KeyLayout::Blob {
             self.convert_keys(&needed).await?;
         }
@@ -65,7 +65,7 @@ impl Blobs {
         Ok(survey)
     }
 
-    /// Makes blobs of the needed keys that are here only in the layout of earlier releases.
+    /// Makes blobs of the needed keys that are here only as pairs of files (`KeyLayout::Pair`).
     async fn convert_keys(&self, needed: &Needed) -> Result<(), BlobError> {
         let keys = needed.values().filter(|blob| blob.id.kind == BlobKind::BellmanKey);
         let keys: Vec<Digest> = keys.map(|blob| blob.id.digest).collect();

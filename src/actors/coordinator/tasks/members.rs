@@ -17,7 +17,7 @@ pub struct Members {
     pub without_log: Vec<String>,
     /// The others whose disks are nearly full.
     pub low_disks: Vec<String>,
-    /// How many coordinators each one's configuration lists. Earlier releases do not tell.
+    /// How many coordinators each one's configuration lists, for those that have reported it.
     pub listed: Vec<usize>,
     /// What they have found out about themselves.
     pub findings: Vec<Finding>,

@@ -65,7 +65,7 @@ fn meant(reported: FailureKind, task: &Task) -> FailureKind {
         // The coordinator has opened the input before it sent it. So this must not be final unless
         // a second worker agrees.
         FailureKind::InputUnreadable => FailureKind::WitnessUnsatisfied,
-        // Older workers say this when a user's key does not fit its constraints.
+        // A worker may say this when a user's key does not fit its constraints.
         FailureKind::InvalidProof if task.circuit.conventions().has_files => {
             FailureKind::CircuitUnusable
         }

@@ -87,7 +87,8 @@ pub struct Assignment {
     /// The task's tenant, for a restricted worker.
     pub tenant: Option<TenantName>,
     pub proving_key: Digest,
-    /// The digest of the constraints that the key was made for. A leader of d6365a7f sends none.
+    /// The digest of the constraints that the key was made for. A leader that is not upgraded yet
+    /// sends none.
     pub constraints: Option<Digest>,
     pub input: CircuitInput,
     pub witness: Option<LeadersWitness>,

@@ -83,7 +83,7 @@ impl SessionHandle {
     pub async fn quit(&self, limit: Duration) {
         let began = Instant::now();
         self.leave(limit).await;
-        // Before version 7 of the ledger's rules, a worker that leaves keeps its leases.
+        // If the ledger has not recorded the departure, the worker still has its leases.
         let _ = self.address.ask(GiveBackAll, limit.saturating_sub(began.elapsed())).await;
     }
 }

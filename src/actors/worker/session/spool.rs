@@ -29,7 +29,7 @@ pub struct UnreportedProof {
     pub effort: Option<Effort>,
 }
 
-/// The file's content. The last release has written only the proofs.
+/// The file's content. A file of the last release has only the proofs.
 #[derive(Serialize, Deserialize)]
 struct Content {
     proofs: Vec<UnreportedProof>,

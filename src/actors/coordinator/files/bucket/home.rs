@@ -33,7 +33,7 @@ pub(super) fn current(raft: &RaftService, parts: &BucketParts) -> Home {
         (member.name, member.standing == MemberRole::Voter, wish)
     });
     match agreed(&own, &members.collect::<Vec<_>>()) {
-        // Earlier releases know no bucket, and a blob that the ledger does not name is deleted.
+        // The ledger must know all blobs first, because one that it does not name is deleted.
         Home::Bucket | Home::Unknown if !raft.with_ledger(Ledger::knows_all_blobs) => Home::Disks(
             "the cluster does not follow version 6 of the ledger's rules yet".to_owned(),
         ),
