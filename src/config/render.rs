@@ -76,26 +76,33 @@ fn yaml_text(text: &str) -> String {
 
 const COMMENT_CHARS_MAX: usize = 100;
 
-/// The reference of all keys, in Markdown: meaning, default and limits.
+/// The roles that the reference names. The text above it says how `demo` differs from `dev`.
+const NAMED_ROLES: [Role; 4] = [Role::Dev, Role::Coordinator, Role::Worker, Role::Gateway];
+
+/// Short names of common types, by the beginning of their descriptions. The text above the
+/// reference explains them once.
+const SHORT_TYPES: [(&str, &str); 8] = [
+    ("true or false", "boolean"),
+    ("a whole number", "number"),
+    ("a text", "text"),
+    ("a path", "path"),
+    ("an id ", "id"),
+    ("a host name or ", "host"),
+    ("an address ", "address"),
+    ("a peer ", "peer"),
+];
+
+/// The reference of all keys, in Markdown: meaning, default and limits. A section's keys are
+/// grouped by the roles that read them.
 #[must_use]
 pub fn reference_markdown() -> String {
     let mut text = String::new();
     for (section, about, keys) in SECTIONS {
         // Writing to a `String` cannot fail. The same applies below.
         let _ = write!(text, "### `{section}`\n\n{}\n\n", one_line(about));
-        text.push_str("| key | value | default | roles | meaning |\n|---|---|---|---|---|\n");
-        for spec in *keys {
-            let _ = writeln!(
-                text,
-                "| `{}` | {} | {} | {} | {} |",
-                spec.name,
-                value_cell(spec),
-                default_cell(spec),
-                roles_cell(spec),
-                one_line(spec.doc),
-            );
+        for (roles, entries) in grouped(keys.iter().map(|spec| (role_names(spec), entry(spec)))) {
+            let _ = write!(text, "Roles: {roles}.\n\n{}\n\n", entries.join("\n"));
         }
-        text.push('\n');
     }
     text.pop();
     text
@@ -110,49 +117,65 @@ pub fn variable_names() -> impl Iterator<Item = (&'static str, BTreeSet<String>)
 }
 
 fn one_line(doc: &str) -> String {
-    doc.split_whitespace().collect::<Vec<_>>().join(" ").replace('|', "\\|")
+    doc.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
-fn value_cell(spec: &KeySpec) -> String {
-    let list = if spec.list { "list, each " } else { "" };
-    let secret = if spec.secret { " (secret)" } else { "" };
-    // The text above the tables explains the units of durations and sizes once.
-    match spec.limits {
-        Limits::Type | Limits::UsualPort(_) => {
-            format!("{list}{}{secret}", spec.limits.with_own_examples(spec.expected))
-        }
-        Limits::Between(low, high) => {
-            let expected = spec.expected.split(" such as ").next().unwrap_or(spec.expected);
-            format!("{list}{expected}{secret}, {low} to {high}")
+/// Collects the values of equal keys, in the order in which the keys first appear.
+fn grouped<K: PartialEq, V>(pairs: impl Iterator<Item = (K, V)>) -> Vec<(K, Vec<V>)> {
+    let mut groups: Vec<(K, Vec<V>)> = Vec::new();
+    for (key, value) in pairs {
+        match groups.iter_mut().find(|(known, _)| *known == key) {
+            Some((_, values)) => values.push(value),
+            None => groups.push((key, vec![value])),
         }
     }
+    groups
 }
 
-fn default_cell(spec: &KeySpec) -> String {
-    match spec.default {
-        BuiltIn::Unset => "not set".to_owned(),
-        BuiltIn::Same(text) => format!("`{text}`"),
-        BuiltIn::Derived(how) => how.to_owned(),
-        BuiltIn::PerRole { .. } => {
-            let roles = Role::ALL.into_iter().filter(|role| spec.roles.contains(*role));
-            let mut groups: Vec<(&str, Vec<&str>)> = Vec::new();
-            for (role, text) in roles.filter_map(|role| Some((role, spec.default.text(role)?))) {
-                match groups.iter_mut().find(|(known, _)| *known == text) {
-                    Some((_, names)) => names.push(role.name()),
-                    None => groups.push((text, vec![role.name()])),
-                }
-            }
-            let cell =
-                |(text, names): (&str, Vec<&str>)| format!("`{text}` ({})", names.join(", "));
-            groups.into_iter().map(cell).collect::<Vec<_>>().join(", ")
-        }
+fn readers(spec: &KeySpec) -> impl Iterator<Item = Role> {
+    NAMED_ROLES.into_iter().filter(move |role| spec.roles.contains(*role))
+}
+
+fn role_names(spec: &KeySpec) -> String {
+    let names: Vec<&str> = readers(spec).map(Role::name).collect();
+    if names.len() == NAMED_ROLES.len() { "all".to_owned() } else { names.join(", ") }
+}
+
+/// A key's item in the reference.
+fn entry(spec: &KeySpec) -> String {
+    let mut facts = allowed_values(spec);
+    let mut doc = one_line(spec.doc);
+    let _ = match spec.default {
+        BuiltIn::Unset => Ok(()),
+        BuiltIn::Same(text) => write!(facts, ", default `{text}`"),
+        BuiltIn::PerRole { .. } => write!(facts, ", default {}", defaults_by_role(spec)),
+        BuiltIn::Derived(how) => write!(doc, " Default: {how}."),
+    };
+    format!("- `{}` ({facts}): {doc}", spec.name)
+}
+
+fn allowed_values(spec: &KeySpec) -> String {
+    if let Limits::Between(low, high) = spec.limits {
+        return format!("{low} to {high}");
     }
+    let short = SHORT_TYPES.into_iter().find(|(start, _)| spec.expected.starts_with(*start));
+    let values = match (short, spec.list) {
+        (Some((_, name)), true) => format!("{name} list"),
+        (Some((_, name)), false) => name.to_owned(),
+        (None, true) => format!("list, each {}", spec.expected),
+        (None, false) => spec.expected.to_owned(),
+    };
+    if spec.secret { format!("{values}, secret") } else { values }
 }
 
-fn roles_cell(spec: &KeySpec) -> String {
-    let roles = Role::ALL.into_iter().filter(|role| spec.roles.contains(*role));
-    let names: Vec<&str> = roles.map(Role::name).collect();
-    if names.len() == Role::ALL.len() { "all".to_owned() } else { names.join(", ") }
+fn defaults_by_role(spec: &KeySpec) -> String {
+    let defaults = readers(spec).filter_map(|role| Some((spec.default.text(role)?, role.name())));
+    let groups = grouped(defaults);
+    if let [(text, _)] = groups.as_slice() {
+        return format!("`{text}`");
+    }
+    let parts = groups.iter().map(|(text, names)| format!("`{text}` for {}", names.join(", ")));
+    parts.collect::<Vec<_>>().join("; ")
 }
 
 /// A commented file with every key that the role reads, at its default. Keys without a fixed

@@ -17,24 +17,22 @@ use std::time::Duration;
 section! {
     /// This coordinator's identity.
     CoordinatorConfig = "coordinator"
-    /// Name of this coordinator, shown in `/health` as `coordinator_id` and in the logs. It must
-    /// differ on every coordinator.
+    /// Unique name of this coordinator, shown in the logs and as `coordinator_id` in `/health`.
     id: Id = Derived("`coordinator-local` for demo and dev, else the host's name"),
         Type, Roles::LEDGER;
 }
 
 section! {
-    /// The processes of a cluster, and the authentication between them.
+    /// Authentication between a cluster's processes, and their health.
     ClusterConfig = "cluster"
-    /// File with the cluster token, at least 16 characters. A process with the token can connect as
-    /// a member or a worker, and can use the admin routes. Certificates (`raft.tls_enabled`,
-    /// `worker.tls_enabled`) are the alternative.
-    /// Further lines hold other tokens that are accepted, too.
+    /// File with the cluster token, at least 16 characters. Further lines hold other accepted
+    /// tokens. A token admits members and workers, and opens the admin routes. Certificates
+    /// (`raft.tls_enabled`, `worker.tls_enabled`) are the alternative.
     token_file: Option<PathBuf> = Unset, Type, Roles::ALL;
     /// Start even if others on the network can reach this process without a token or certificate.
     insecure: bool = Same("false"), Type, Roles::ALL;
-    /// Start even if inputs or credentials cross the network unencrypted. Without it, every link
-    /// beyond loopback that carries them needs TLS. Set it only on a network that you trust.
+    /// Start even if inputs or credentials leave loopback without TLS. Set it only on a network
+    /// that you trust.
     allow_plaintext: bool = Same("false"), Type, Roles::ALL;
     /// How long waiting tasks, webhooks and the archive may make no progress before `/health`
     /// reports it. An autoscaler starts a worker in this time. A worker that makes no progress for
@@ -48,18 +46,18 @@ section! {
 section! {
     /// Authentication of the API's clients.
     AuthConfig = "auth"
-    /// Refuse API requests without an API key (`zkpnet keys create`). A gateway that requires API
-    /// keys does so even if its coordinators do not.
+    /// Refuse requests without an API key (`zkpnet keys create`). A gateway can require keys even
+    /// if its coordinators do not.
     required: bool = Derived("true, unless `http.host` is a loopback address"), Type, Roles::API;
-    /// File with the public keys of your identity provider: a JWKS, or one key as PEM. Clients can
-    /// then send its tokens (JWT) instead of API keys. The file is reloaded when it changes. The
-    /// `jwt_` settings must be the same on every coordinator.
+    /// Your identity provider's public keys, as a JWKS or one PEM key, reloaded when they change.
+    /// Clients can then send its tokens (JWT) instead of API keys. The `jwt_` settings must be the
+    /// same on every coordinator.
     jwt_key_file: Option<PathBuf> = Unset, Type, Roles::LEDGER;
-    /// Issuer that tokens must have as `iss`. Needed with `auth.jwt_key_file`.
+    /// The `iss` that tokens must have. Needed with `jwt_key_file`.
     jwt_issuer: Option<String> = Unset, Type, Roles::LEDGER;
-    /// Audience that tokens must have in `aud`. Needed with `auth.jwt_key_file`.
+    /// The `aud` that tokens must include. Needed with `jwt_key_file`.
     jwt_audience: Option<String> = Unset, Type, Roles::LEDGER;
-    /// Claim with the name of the client's tenant. Dots lead into nested claims.
+    /// Claim with the client's tenant. Dots lead into nested claims.
     jwt_tenant_claim: String = Same("zkpnet_tenant"), Type, Roles::LEDGER;
     /// Claim with the client's role: read, prove or admin. Of a list, or of the words of `scope`
     /// or `scp`, the highest role counts. Dots lead into nested claims: `realm_access.roles`.
@@ -72,10 +70,9 @@ section! {
 section! {
     /// The HTTP server: API, health and metrics.
     HttpConfig = "http"
-    /// Host name or IP address to listen on. `::` is every address of IPv6 and IPv4, and `0.0.0.0`
-    /// every address of IPv4. Where the system has no sockets for both, `0.0.0.0` replaces the
-    /// default `::`. The default is the loopback address for a coordinator that advertises a
-    /// loopback address and has neither a token nor certificates, unless `cluster.insecure` is set.
+    /// Where to listen. `::` is every IPv6 and IPv4 address. Without sockets for both, the default
+    /// is `0.0.0.0` (IPv4 only). It is loopback for a coordinator that advertises a loopback
+    /// address and has no token, certificates or `cluster.insecure`.
     host: Host = PerRole {
         demo: "127.0.0.1", dev: "127.0.0.1",
         coordinator: "::", worker: "::", gateway: "::",
@@ -85,52 +82,45 @@ section! {
         demo: "0", dev: "8080",
         coordinator: "8090", worker: "8070", gateway: "8080",
     }, Type, Roles::ALL;
-    /// Address at which clients and the other coordinators reach this coordinator's HTTP server, as
-    /// `host:port`.
+    /// Where clients and the other coordinators reach this server.
     advertise_address: Address = Derived("the host of `raft.advertise_address` with `http.port`"),
         UsualPort(8090), Roles::CLUSTER;
-    /// Certificate chain for HTTPS, PEM. If not set, the port serves plain HTTP, which beyond
-    /// loopback needs `cluster.allow_plaintext`. The certificate is reloaded when its files change.
+    /// Certificate chain for HTTPS, reloaded when its files change. If not set: plain HTTP.
     tls_cert_file: Option<PathBuf> = Unset, Type, Roles::ALL;
-    /// Private key of the certificate, PEM.
+    /// The certificate's private key.
     tls_key_file: Option<PathBuf> = Unset, Type, Roles::ALL;
-    /// Origins of the web pages that may use the API (CORS). `*` allows all, but without the
-    /// browser's credentials. If not set, no other origin can read a response.
+    /// Web pages that may use the API (CORS). `*` allows all, but without the browser's
+    /// credentials. If not set, no other origin can read a response.
     cors_origins: Vec<WebOrigin> = Unset, Type, Roles::API;
     /// Proxies whose `X-Forwarded-For` is trusted for the client address in the logs, and whose
     /// `X-Forwarded-Prefix` is added to `Location`. On a coordinator, list the gateways: a leader
     /// that most of them cannot reach then hands over. A node that requires no API keys refuses
     /// the requests of other proxies.
     trusted_proxies: Vec<Network> = Unset, Type, Roles::API;
-    /// Additional host names of a node that requires no API keys, such as `host.docker.internal`.
-    /// It refuses other names, to prevent DNS rebinding. Its own names, IP addresses and
-    /// `localhost` are always accepted.
+    /// Further names of a node that requires no API keys, such as `host.docker.internal`. To
+    /// prevent DNS rebinding, it accepts only these, its own names, IP addresses and `localhost`.
     allowed_hosts: Vec<Host> = Unset, Type, Roles::API;
     /// Threads that serve HTTP. If not set: one per core.
     workers: Option<u32> = Unset, Between("1", "256"), Roles::ALL;
     /// Largest request body. 100,000 leaves of 66 characters are about 7 MB.
     body_limit_bytes: ByteSize = Same("10MiB"), Between("1KiB", "1GiB"), Roles::API;
-    /// Largest binary witness. A witness has 32 bytes per wire. Gateways leave this limit to the
-    /// leader.
+    /// Largest binary witness, at 32 bytes per wire. Gateways leave this limit to the leader.
     witness_bytes_max: ByteSize = Same("1GiB"), Between("1KiB", "8GiB"), Roles::LEDGER;
-    /// Longest time from a request's first byte to its response, not counting the time that
-    /// `?wait=` asks for. A witness larger than `http.body_limit_bytes` has this time for each
-    /// 128 KiB.
+    /// Longest time from a request's first byte to its response, not counting `?wait=`. A witness
+    /// larger than `body_limit_bytes` has this time for each 128 KiB.
     request_timeout: Duration = Same("30s"), Between("100ms", "1h"), Roles::ALL;
-    /// Longest time that `?wait=` can ask for. Larger values are reduced to this.
+    /// Longer values of `?wait=` are reduced to this.
     wait_max: Duration = Same("1m"), Between("0ms", "1h"), Roles::API;
 }
 
 section! {
     /// The port that workers connect to.
     GrpcConfig = "grpc"
-    /// Host name or IP address to listen on. The default is `0.0.0.0` or loopback in the same
-    /// cases as for `raft.host`.
+    /// Where to listen. The default changes as for `raft.host`.
     host: Host = Same("::"), Type, Roles::CLUSTER;
     /// Port to listen on.
     port: u16 = Same("9090"), Between("1", "65535"), Roles::CLUSTER;
-    /// Address at which workers reach this coordinator, as `host:port`. The other coordinators pass
-    /// it on to workers.
+    /// Where workers reach this coordinator. The other coordinators pass it on to them.
     advertise_address: Address = Derived("the host of `raft.advertise_address` with `grpc.port`"),
         UsualPort(9090), Roles::CLUSTER;
 }
@@ -138,17 +128,15 @@ section! {
 section! {
     /// Consensus: the replicated log and its members.
     RaftConfig = "raft"
-    /// This node's name among the members. It must be unique. A node that has lost its disk may
-    /// join again under the same name after `zkpnet cluster remove`.
+    /// This member's unique name. A node that has lost its disk may join under the same name after
+    /// `zkpnet cluster remove`.
     node_id: Id = Derived("`coordinator.id`"), Type, Roles::LEDGER;
-    /// Host name or IP address to listen on for the other members. The default is `0.0.0.0` or
-    /// loopback in the same cases as for `http.host`. It is also loopback for a loopback address
-    /// without TLS, unless `cluster.allow_plaintext` is set.
+    /// Where to listen. The default changes as for `http.host`. It is also loopback for a loopback
+    /// address without TLS, unless `cluster.allow_plaintext` is set.
     host: Host = Same("::"), Type, Roles::CLUSTER;
-    /// Port for Raft connections between the members.
+    /// Port to listen on.
     raft_port: u16 = Same("7000"), Between("1", "65535"), Roles::LEDGER;
-    /// Address at which the other members reach this node, as `host:port`. Wildcards such as
-    /// 0.0.0.0 are refused.
+    /// Where the other members reach this node.
     advertise_address: Address = Derived(
         "this node's entry in `raft.peers`, else `raft.node_id` for demo and dev or the host's \
          name, with `raft.raft_port`",
@@ -161,36 +149,35 @@ section! {
         demo: "true", dev: "true",
         coordinator: "false", worker: "false", gateway: "false",
     }, Type, Roles::LEDGER;
-    /// Addresses of members of a running cluster that this node asks to join.
+    /// Members of a running cluster that this node asks to join.
     join: Vec<Address> = Unset, Type, Roles::CLUSTER;
-    /// The first members of the cluster, including this node. All of them need the same list. In a
-    /// variable: `id=address,id=address`.
+    /// The cluster's first members, including this node. All of them need the same list.
     peers: Vec<Peer> = Unset, Type, Roles::CLUSTER;
     /// Interval between the leader's heartbeats.
     heartbeat_interval: Duration = Same("100ms"), Between("10ms", "1m"), Roles::LEDGER;
-    /// How long a candidate waits for votes. It must be more than twice the heartbeat interval.
+    /// How long a candidate waits for votes.
     election_timeout_min: Duration = Same("400ms"), Between("50ms", "5m"), Roles::LEDGER;
-    /// How long a leader may be silent before the other members elect a new one.
+    /// How long a leader may be silent before the others elect a new one.
     election_timeout_max: Duration = Same("700ms"), Between("100ms", "10m"), Roles::LEDGER;
-    /// Number of log entries after which a snapshot is made.
+    /// Log entries between snapshots.
     snapshot_entries: u64 = Same("10000"), Between("10", "10000000"), Roles::LEDGER;
-    /// Bytes of log after which a snapshot is made. A snapshot larger than this is replaced only
-    /// when the log has a quarter of its size.
+    /// Bytes of log between snapshots. A larger snapshot is replaced only when the log has a
+    /// quarter of its size.
     snapshot_log_bytes: ByteSize = Same("64MiB"), Between("1MiB", "16GiB"), Roles::LEDGER;
     /// Newest version of the ledger's rules that this coordinator supports. If not set: the newest
     /// of its release. An older version keeps the whole cluster on it, which allows a downgrade.
     ledger_rules_max: Option<u32> = Unset, Between("8", "1000000"), Roles::LEDGER;
-    /// Maximum number of commands in one log entry.
+    /// Most commands in one log entry.
     batch_commands_max: u32 = Same("256"), Between("1", "65536"), Roles::LEDGER;
-    /// Maximum bytes of commands in one log entry. Only a single larger command may exceed it.
+    /// Largest log entry, unless a single command is larger.
     batch_bytes_max: ByteSize = Same("4MiB"), Between("64KiB", "16MiB"), Roles::LEDGER;
     /// Use mutual TLS with the other members and with workers.
     tls_enabled: bool = Same("false"), Type, Roles::CLUSTER;
-    /// Certificate chain of this member, PEM.
+    /// This member's certificate chain.
     cert_file: Option<PathBuf> = Unset, Type, Roles::CLUSTER;
-    /// Private key of the certificate, PEM.
+    /// The certificate's private key.
     key_file: Option<PathBuf> = Unset, Type, Roles::CLUSTER;
-    /// Trusted CA certificates, PEM.
+    /// Trusted CAs.
     ca_file: Option<PathBuf> = Unset, Type, Roles::CLUSTER;
 }
 
@@ -199,72 +186,71 @@ section! {
     StorageConfig = "storage"
     /// Directory of all stored data. Only one process at a time can use it.
     data_dir: PathBuf = PerRole {
+        // `zkpnet demo` replaces its default with a temporary folder.
         demo: "data/demo", dev: "data/dev",
         coordinator: "/var/lib/zkp", worker: "/var/lib/zkp", gateway: "/var/lib/zkp",
     }, Type, Roles::KEYS;
-    /// Directory of proving and verifying keys. A coordinator also stores circuit files and large
-    /// inputs there.
+    /// Directory of proving and verifying keys, and of a coordinator's circuit files and large
+    /// inputs.
     keys_dir: PathBuf = Derived("`keys` in `storage.data_dir`"), Type, Roles::KEYS;
     /// File with the data key, which encrypts the inputs of tasks. It must exist, and be the same
     /// on every coordinator. Further lines hold earlier data keys. If not set, a node without other
     /// members creates `data.key` in `storage.data_dir`.
     key_file: Option<PathBuf> = Unset, Type, Roles::LEDGER;
-    /// Minimum free space on the disk of `raft.data_dir`. New tasks are refused (503) unless a
-    /// majority of the coordinators has it. The reserve is for finishing, archiving and deleting
-    /// existing tasks. No file is stored that would leave less on the disk of `storage.keys_dir`. 0
-    /// turns the check off.
+    /// Space reserved for finishing, archiving and deleting tasks. New tasks are refused (503)
+    /// unless a majority of the coordinators has it free in `raft.data_dir`. No file is stored that
+    /// would leave less in `keys_dir`. 0 turns the check off.
     free_bytes_min: ByteSize = Same("256MiB"), Between("0", "1TiB"), Roles::LEDGER;
-    /// How often a coordinator checks its proving keys, circuit files and large inputs against
-    /// their digests. It reads at most 16 MiB per second, and fetches damaged files again.
+    /// How often a coordinator checks the files in `keys_dir` against their digests. It reads at
+    /// most 16 MiB per second, and fetches damaged files again.
     scrub_interval: Duration = Same("6h"), Between("1s", "365d"), Roles::LEDGER;
-    /// Maximum size of an uploaded file, such as a `.zkey`. It should be the same on every
-    /// coordinator.
+    /// Largest uploaded file, such as a `.zkey`. It should be the same on every coordinator.
     file_bytes_max: ByteSize = Same("16GiB"), Between("1MiB", "64GiB"), Roles::LEDGER;
 }
 
 section! {
-    /// Object storage with the API of S3, for proving keys, circuit files and large inputs. Without
-    /// `bucket.url`, every coordinator keeps them all on its disk.
+    /// S3-compatible storage for proving keys, circuit files and large inputs. Without it, every
+    /// coordinator keeps them all on its disk.
     BucketConfig = "bucket"
-    /// The bucket, with an optional prefix: `s3://BUCKET/PREFIX`. The cluster adds its id to the
-    /// prefix. The bucket is used once every coordinator has the same URL.
+    /// The cluster adds its id to the prefix. It uses the bucket once every coordinator has the
+    /// same URL.
     url: Option<BucketUrl> = Unset, Type, Roles::CLUSTER;
-    /// URL of the server. Workers download from it, too. For virtual-hosted addresses, begin the
-    /// host with `{bucket}.`, as in `https://{bucket}.s3.example.com`. If not set: Amazon S3.
+    /// The server, from which workers download too. A host that begins with `{bucket}.` selects
+    /// virtual-hosted addresses. If not set: Amazon S3.
     endpoint: Option<HttpUrl> as Option<BucketEndpoint> = Unset, Type, Roles::CLUSTER;
     /// The bucket's region. If not set: us-east-1.
     region: Option<Id> = Unset, Type, Roles::CLUSTER;
-    /// Id of the access key. If not set, the variables that begin with `AWS_` are read, and then
-    /// the role of the pod or the instance is used.
+    /// Id of the access key. If not set: the `AWS_` variables, then the role of the pod or
+    /// instance.
     access_key_id: Option<String> = Unset, Type, Roles::CLUSTER;
-    /// The secret of that access key.
+    /// That key's secret.
     secret_access_key: Option<Secret> = Unset, Type, Roles::CLUSTER;
-    /// CA certificates for the server's HTTPS, PEM. If not set: the CAs that browsers trust.
+    /// CAs for the server's HTTPS. If not set: those that browsers trust.
     ca_file: Option<PathBuf> = Unset, Type, Roles::BUCKET;
-    /// Maximum disk space for this coordinator's copies of the bucket's files. The least recently
-    /// used are deleted first. Files in use may exceed it.
+    /// Disk space for local copies of the bucket's files. The least recently used are deleted
+    /// first. Files in use may exceed it.
     cache_bytes_max: ByteSize = Same("20GiB"), Between("0B", "64TiB"), Roles::CLUSTER;
-    /// How long a file stays in the bucket after the cluster has released it. It should be longer
-    /// than a backup takes.
+    /// How long a file stays after the cluster has released it. It should be longer than a backup
+    /// takes.
     delete_after: Duration = Same("1h"), Between("1s", "365d"), Roles::CLUSTER;
-    /// Move the files from the bucket back to the disks. The bucket is then only read.
+    /// Move the files back to the disks. The bucket is then only read.
     leave: bool = Same("false"), Type, Roles::CLUSTER;
 }
 
 section! {
     /// Which proving keys the service accepts.
     KeysConfig = "keys"
-    /// The weakest accepted origin of a circuit's proving key. Other keys prove nothing, verify
-    /// nothing, and replace no accepted key (409). `any` also accepts development keys, whose toxic
-    /// waste one machine knew: an attacker who controlled it can forge proofs. For `ceremony`, add
-    /// circuits with `--ptau`. It must be the same on every coordinator.
+    /// The weakest accepted key origin. Other keys prove nothing, verify nothing, and replace no
+    /// accepted key (409). `any` also accepts development keys: whoever controlled the machine that
+    /// knew their toxic waste can forge proofs. For `ceremony`, add circuits with `--ptau`. It must
+    /// be the same on every coordinator.
     require: KeyRequirement = Same("any"), Type, Roles::LEDGER;
 }
 
 section! {
     /// Limits, retries and retention of tasks.
     TasksConfig = "tasks"
-    /// Number of attempts before a task fails for good, unless its submission sets another number.
+    /// Attempts before a task fails, unless its submission sets another number.
     max_attempts: u32 = Same("5"), Between("1", "16"), Roles::LEDGER;
     /// Back-off before the second attempt. It doubles with each further attempt.
     retry_backoff_base: Duration = Same("500ms"), Between("1ms", "1h"), Roles::LEDGER;
@@ -272,37 +258,35 @@ section! {
     retry_backoff_max: Duration = Same("1m"), Between("1ms", "24h"), Roles::LEDGER;
     /// How long a worker can hold a task without a heartbeat.
     lease_duration: Duration = Same("30s"), Between("1s", "1h"), Roles::LEDGER;
-    /// How long a worker can prove a task before another worker gets it, if it does not report its
-    /// progress, because it runs a program or is not on Linux. Waiting inside the worker does not
-    /// count. It should be far longer than the slowest proof takes.
+    /// How long a worker that reports no progress (with a program, or outside Linux) can prove a
+    /// task before another gets it. Waiting inside the worker does not count. It should far exceed
+    /// the slowest proof.
     attempt_time_max: Duration = Same("10m"), Between("1s", "7d"), Roles::LEDGER;
-    /// Maximum number of open tasks: those that wait or are being proved. Further tasks are refused
-    /// (429), unless their tenant uses less than an equal share of the limit.
+    /// Most open tasks: those that wait or are being proved. Further tasks are refused (429),
+    /// unless their tenant uses less than an equal share.
     queued_tasks_max: u64 = Same("100000"), Between("1", "10000000"), Roles::LEDGER;
-    /// Maximum size of the inputs of all open tasks, without witnesses that are larger than a JSON
-    /// request. Further tasks are refused (429), unless their tenant uses less than an equal share
-    /// of the limit.
+    /// Limit on the inputs of all open tasks, without witnesses that are larger than a JSON
+    /// request. Further tasks are refused as for `queued_tasks_max`.
     queued_input_bytes_max: ByteSize = Same("1GiB"), Between("1MiB", "1TiB"), Roles::LEDGER;
-    /// Maximum size of one tenant's large inputs and witnesses in open tasks. Further ones are
-    /// refused (429).
+    /// Limit on one tenant's large inputs and witnesses in open tasks. Further ones are refused
+    /// (429).
     tenant_input_bytes_max: ByteSize = Same("16GiB"), Between("1MiB", "1TiB"), Roles::LEDGER;
     /// How long the ledger keeps a finished task.
     retention_age: Duration = Same("7d"), Between("1m", "3650d"), Roles::LEDGER;
-    /// Maximum number of results in the ledger. The oldest results of the tenant with the most are
-    /// deleted first, but no unread proof. Cancelled tasks and those past their deadline have an
-    /// additional sixteenth of this number.
+    /// Most results in the ledger. The oldest of the tenant with the most are deleted first, but no
+    /// unread proof. Cancelled tasks and those past their deadline have an additional sixteenth.
     retention_count: u64 = Same("100000"), Between("1", "10000000"), Roles::LEDGER;
     /// Minimum time that a result and its idempotency key are kept. If the ledger is full of newer
-    /// results, tasks are refused (429), unless their tenant has less than an equal share of
-    /// `tasks.retention_count`. So that number, divided by this time, is the highest lasting rate.
+    /// results, tasks are refused (429), unless their tenant has less than an equal share. So
+    /// `retention_count`, divided by this time, is the highest lasting rate.
     retention_min: Duration = Same("1m"), Between("0ms", "30d"), Roles::LEDGER;
     /// Who checks the inputs of circuits that were added without `--check-inputs`. `coordinator`
     /// computes each witness before it accepts the task. `worker` leaves that to the workers, and
     /// trusts their outputs. `auto` decides by the circuit's size and cost. It should be the same
     /// on every coordinator.
     check_inputs: InputChecker = Same("auto"), Type, Roles::LEDGER;
-    /// Maximum number of public signals of a circuit that is added. Each takes 32 bytes of memory
-    /// for each stored task, on every coordinator.
+    /// Most public signals of a new circuit. Each takes 32 bytes of memory per stored task, on
+    /// every coordinator.
     public_signals_max: u32 = Same("2048"), Between("1", "8192"), Roles::LEDGER;
 }
 
@@ -313,187 +297,175 @@ section! {
     /// then send requests into the coordinators' network. It must be the same on every coordinator.
     allow_private: bool = Derived("true for demo and dev on a loopback address, else false"),
         Type, Roles::LEDGER;
-    /// CA certificates for the receivers' HTTPS, PEM. They are trusted in addition to the CAs that
-    /// browsers trust.
+    /// CAs for the receivers' HTTPS, besides those that browsers trust.
     ca_file: Option<PathBuf> = Unset, Type, Roles::LEDGER;
 }
 
 section! {
-    /// The prover: its threads and memory.
+    /// The prover's threads and memory.
     ProverConfig = "prover"
-    /// Number of proofs made at the same time. If not set: `prover.threads`. A single proof uses
-    /// all threads, several share them.
+    /// Proofs made at the same time. They share all threads. If not set: `threads`.
     slots: Option<u32> = Unset, Between("1", "1024"), Roles::PROVING;
-    /// Number of threads for all proofs together. If not set: one per core.
+    /// Threads for all proofs together. If not set: one per core.
     threads: Option<u32> = Unset, Between("1", "1024"), Roles::PROVING;
     /// The fastest vector instructions to use. Those that fail a check at start are never used.
     instructions: VectorInstructions = Same("auto"), Type, Roles::KEYS;
-    /// Maximum disk space for compiled witness generators, in `generator-cache` in
-    /// `storage.data_dir`. They shorten the first task after a restart. 0 turns this cache off.
+    /// Disk space for compiled witness generators, in `generator-cache` in `storage.data_dir`. They
+    /// shorten the first task after a restart. 0 turns this cache off.
     generator_cache_bytes_max: ByteSize = Same("1GiB"), Between("0B", "1TiB"), Roles::KEYS;
-    /// Maximum memory for the proving keys of all circuits. A `.zkey` takes about its file size.
-    /// With 60 terms in a constraint, it takes a third. The key of a Merkle circuit takes up to 5
-    /// times its size. The least recently used keys are evicted first. A single larger key is still
-    /// loaded.
+    /// Memory for all proving keys. A `.zkey` takes about its file size, or a third with 60 terms
+    /// per constraint. A Merkle circuit's key takes up to 5 times its size. The least recently used
+    /// keys are evicted first. A single larger key is still loaded.
     keys_memory_bytes_max: ByteSize = Same("2GiB"), Between("16MiB", "1TiB"), Roles::PROVING;
-    /// Maximum memory for precomputed MSM tables. Keys that are used often get them, a `.zkey` up
-    /// to 2^16 constraints. It is part of `prover.keys_memory_bytes_max`. 0 turns the tables off.
+    /// The part of `keys_memory_bytes_max` for precomputed MSM tables. Keys that are used often get
+    /// them, a `.zkey` up to 2^16 constraints. 0 turns the tables off.
     tables_memory_bytes_max: ByteSize = Same("512MiB"), Between("0B", "1TiB"), Roles::PROVING;
-    /// Maximum memory for proofs in progress, without proving keys. A proof waits until there is
-    /// enough. One that needs more than the maximum runs alone.
+    /// Memory for proofs in progress, without proving keys. A proof waits until there is enough.
+    /// One that needs more than this runs alone.
     proofs_memory_bytes_max: ByteSize = Same("4GiB"), Between("16MiB", "1TiB"), Roles::PROVING;
-    /// Maximum memory that a user's circuit may need for its proving key and one proof. Tasks of
-    /// larger circuits go to other workers, or wait for one. If not set: the memory of the machine
-    /// or container. Set it if other processes need much of that.
+    /// Memory that a user's circuit may need for its proving key and one proof. Tasks of larger
+    /// circuits wait for another worker. If not set: the memory of the machine or container. Set it
+    /// if other processes need much of that.
     circuit_memory_bytes_max: Option<ByteSize> = Unset, Between("1MiB", "64TiB"), Roles::PROVING;
-    /// Circuits that are loaded at start, or as soon as they exist: a built-in one, `NAME:TAG`, or
-    /// `TENANT/NAME:TAG`. Missing proving keys of Merkle circuits are generated first.
+    /// Circuits to load at start, or as soon as they exist: a built-in one, `NAME:TAG`, or
+    /// `TENANT/NAME:TAG`. Missing keys of Merkle circuits are generated first.
     preload: Vec<CircuitName> = Same("merkle-poseidon-4"), Type, Roles::KEYS;
-    /// Maximum size of a witness generator: a `.wasm` or a witness graph. This limit and the next
-    /// two should be the same on every coordinator and worker.
+    /// Largest witness generator: a `.wasm` or a graph. This limit and the next two should be the
+    /// same on every coordinator and worker.
     generator_bytes_max: ByteSize = Same("256MiB"), Between("1MiB", "2GiB"), Roles::KEYS;
-    /// Maximum number of wires that a witness generator computes.
+    /// Most wires that a generator computes.
     generator_wires_max: u32 = Same("16777216"), Between("1", "268435456"), Roles::KEYS;
-    /// Maximum memory for one run of a witness generator. A `.wasm` cannot use more than 4 GiB.
+    /// Memory for one run of a generator. A `.wasm` cannot use more than 4 GiB.
     generator_memory_bytes_max: ByteSize = Same("2GiB"), Between("16MiB", "1TiB"), Roles::KEYS;
-    /// Maximum CPU time for one run of a witness generator on a worker.
+    /// CPU time for one run of a generator on a worker.
     generator_time_max: Duration = Same("2m"), Between("1s", "24h"), Roles::KEYS;
 }
 
 section! {
-    /// Verification of proofs from worker processes, and of those sent to
-    /// `POST /api/v1/proofs/verify`.
+    /// Verification of proofs from worker processes and `POST /api/v1/proofs/verify`.
     VerifierConfig = "verifier"
-    /// Maximum number of threads that verify proofs. 0 means one per core.
+    /// Threads that verify proofs. 0 means one per core.
     threads: u32 = Same("0"), Between("0", "256"), Roles::LEDGER;
-    /// Maximum number of proofs that wait for verification. Further ones are refused (503).
+    /// Most proofs that wait for verification. Further ones are refused (503).
     queue: u32 = Same("2048"), Between("1", "65536"), Roles::LEDGER;
 }
 
 section! {
     /// This worker and its connection to the coordinators.
     WorkerConfig = "worker"
-    /// Name of this worker, shown in tasks as `worker_id`. It must differ on every worker.
+    /// Unique name of this worker, shown in tasks as `worker_id`.
     id: Id = Derived("`worker-1` for demo and dev, else the host's name"), Type, Roles::PROVING;
-    /// Addresses of the worker ports of one or more coordinators. The worker finds the leader
-    /// through them.
+    /// The gRPC ports of one or more coordinators, through which the worker finds the leader.
     coordinator_address: Vec<Address> = Same("127.0.0.1:9090"),
         UsualPort(9090), Roles::REMOTE_WORKER;
-    /// Maximum number of tasks that the worker holds, including those being proved. If not set:
-    /// twice `prover.slots`, so that the next task is ready when a proof is done.
+    /// Most tasks that the worker holds, including those being proved. If not set: twice
+    /// `prover.slots`, so that the next task is always ready.
     capacity: Option<u32> = Unset, Between("1", "1024"), Roles::PROVING;
     /// The only tenants whose work the worker gets. If not set: all without dedicated workers.
     tenants: Vec<NamedTenant> = Unset, Type, Roles::PROVING;
     /// The only circuits that the worker proves, as `NAME`, `NAME:TAG` or `TENANT/NAME`.
     /// `docs/access.md` explains both restrictions.
     circuits: Vec<NamedCircuit> = Unset, Type, Roles::PROVING;
-    /// Maximum disk space for the files of users' circuits, in `circuit-cache` in
-    /// `storage.data_dir`. The least recently used files are deleted first. Files that the worker
-    /// needs now always stay.
+    /// Disk space for users' circuits, in `circuit-cache` in `storage.data_dir`. The least recently
+    /// used files are deleted first. Files in use always stay.
     circuit_files_bytes_max: ByteSize = Same("20GiB"), Between("0B", "64TiB"), Roles::REMOTE_WORKER;
     /// Witness programs and provers on this machine, each for one circuit of one tenant. An entry
     /// has `digest`, and `witness` or `prover` or both. It can have `tenant`, `environment`,
-    /// `time_max` and `memory_bytes_max`. `docs/programs.md` explains them.
+    /// `time_max` and `memory_bytes_max` (see `docs/programs.md`).
     programs: Vec<CircuitPrograms> = Unset, Type, Roles::PROVING;
     /// Use mutual TLS with the coordinators.
     tls_enabled: bool = Same("false"), Type, Roles::REMOTE_WORKER;
-    /// Certificate chain of this worker, PEM.
+    /// This worker's certificate chain.
     cert_file: Option<PathBuf> = Unset, Type, Roles::REMOTE_WORKER;
-    /// Private key of the certificate, PEM.
+    /// The certificate's private key.
     key_file: Option<PathBuf> = Unset, Type, Roles::REMOTE_WORKER;
-    /// Trusted CA certificates, PEM.
+    /// Trusted CAs.
     ca_file: Option<PathBuf> = Unset, Type, Roles::REMOTE_WORKER;
 }
 
 section! {
     /// The gateway's connection to the coordinators.
     GatewayConfig = "gateway"
-    /// HTTP addresses of one or more coordinators. The gateway discovers the others and finds the
-    /// leader.
+    /// HTTP addresses of one or more coordinators. The gateway discovers the others and the leader.
     coordinators: Vec<Address> = Same("127.0.0.1:8090"), UsualPort(8090), Roles::GATEWAY_ONLY;
-    /// CA certificates for the coordinators' HTTPS, PEM. If not set, the gateway connects with
-    /// plain HTTP, which beyond loopback needs `cluster.allow_plaintext`.
+    /// CAs for the coordinators' HTTPS. If not set: plain HTTP.
     ca_file: Option<PathBuf> = Unset, Type, Roles::GATEWAY_ONLY;
     /// How long a request waits for a new leader before it gets 503.
     failover_wait: Duration = Same("10s"), Between("0ms", "1h"), Roles::GATEWAY_ONLY;
 }
 
 section! {
-    /// PostgreSQL, which stores finished tasks and their attempts. Without `database.host` no
-    /// database is used, and the ledger keeps them.
+    /// PostgreSQL, which archives finished tasks and their attempts.
     DatabaseConfig = "database"
-    /// The server. A folder, such as `/run/postgresql`, begins with `/`, and its socket is used
-    /// without TLS. If not set, no database is used.
+    /// The server. A folder begins with `/`, as in `/run/postgresql`, and is used without TLS. If
+    /// not set, only the ledger keeps tasks.
     host: Option<Host> as Option<DatabaseHost> = Unset, Type, Roles::LEDGER;
     /// Port of the server.
     port: u16 = Same("5432"), Between("1", "65535"), Roles::LEDGER;
     /// Role to log in as.
     user: String = Same("zkp_user"), Type, Roles::LEDGER;
-    /// Password of that role. It is always text, never a number or a boolean.
+    /// That role's password.
     password: Option<Secret> = Unset, Type, Roles::LEDGER;
     /// Name of the database.
     name: String = Same("zkp_network"), Type, Roles::LEDGER;
-    /// TLS mode of the connection: disable, prefer, require, verify-ca or verify-full. Beyond
-    /// loopback, the first two need `cluster.allow_plaintext`.
+    /// Beyond loopback, `disable` and `prefer` need `cluster.allow_plaintext`.
     ssl_mode: SslMode = Derived(
         "`verify-full`; `prefer` on loopback, and with `cluster.allow_plaintext` but no `ca_file`",
     ), Type, Roles::LEDGER;
-    /// CA certificates for the server's certificate, PEM. `verify-ca` and `verify-full` need them.
-    /// With them, `require` is the same as `verify-ca`.
+    /// CAs for the server's certificate. `verify-ca` and `verify-full` need them. With them,
+    /// `require` is the same as `verify-ca`.
     ca_file: Option<PathBuf> = Unset, Type, Roles::LEDGER;
-    /// Maximum number of connections from each coordinator to the server. Two of them are reserved
-    /// for archiving (one if the maximum is 2). The others serve reads.
+    /// Most connections from each coordinator. Two are reserved for archiving (one if the maximum
+    /// is 2), and the others serve reads.
     connections_max: u32 = Same("8"), Between("2", "256"), Roles::LEDGER;
-    /// Longest time to open a connection, and longest time to wait for a free one.
+    /// Longest time to open a connection, or to wait for a free one.
     connect_timeout: Duration = Same("3s"), Between("100ms", "1h"), Roles::LEDGER;
-    /// Longest time that the server may work on one statement.
+    /// Longest time for one statement.
     statement_timeout: Duration = Same("10s"), Between("100ms", "1h"), Roles::LEDGER;
-    /// Maximum number of finished tasks, circuits and workers that wait to be archived. When it is
-    /// reached, new tasks are refused (503). Each waiting item takes about two kilobytes of disk
-    /// and memory on every coordinator.
+    /// Most tasks, circuits and workers that wait to be archived. Beyond it, new tasks are refused
+    /// (503). Each takes about two kilobytes of disk and memory on every coordinator.
     backlog_max: u64 = Same("200000"), Between("1", "10000000"), Roles::LEDGER;
-    /// How long the database keeps completed tasks.
+    /// How long completed tasks are kept.
     retention_completed: Duration = Same("365d"), Between("1m", "36500d"), Roles::LEDGER;
-    /// How long the database keeps failed tasks.
+    /// How long failed tasks are kept.
     retention_failed: Duration = Same("365d"), Between("1m", "36500d"), Roles::LEDGER;
-    /// How long the database keeps cancelled tasks.
+    /// How long cancelled tasks are kept.
     retention_cancelled: Duration = Same("90d"), Between("1m", "36500d"), Roles::LEDGER;
-    /// Maximum number of tasks of each status in the database, unless one of the next settings
-    /// overrides it. The oldest tasks of the tenant with the most are deleted first.
+    /// Most tasks of each status. The oldest of the tenant with the most are deleted first.
     retention_count: u64 = Same("100000000"), Between("1", "1000000000000"), Roles::LEDGER;
-    /// Maximum number of completed tasks in the database. If not set: `retention_count`.
+    /// Overrides `retention_count` for completed tasks.
     retention_count_completed: Option<u64> = Unset, Between("1", "1000000000000"), Roles::LEDGER;
-    /// Maximum number of failed tasks in the database. If not set: `retention_count`.
+    /// Overrides `retention_count` for failed tasks.
     retention_count_failed: Option<u64> = Unset, Between("1", "1000000000000"), Roles::LEDGER;
-    /// Maximum number of cancelled tasks in the database. If not set: `retention_count`.
+    /// Overrides `retention_count` for cancelled tasks.
     retention_count_cancelled: Option<u64> = Unset, Between("1", "1000000000000"), Roles::LEDGER;
 }
 
 section! {
-    /// The log, which is written to standard error.
+    /// The log on standard error.
     LogConfig = "log"
-    /// The least severe level that is logged: error, warn, info, debug or trace.
+    /// The least severe level that is logged.
     level: LogLevel = PerRole {
         demo: "warn", dev: "info",
         coordinator: "info", worker: "info", gateway: "info",
     }, Type, Roles::ALL;
-    /// Format of the log: console for people, json for log collectors.
+    /// `console` is for people, and `json` for log collectors.
     format: LogFormat = Same("console"), Type, Roles::ALL;
 }
 
 section! {
     /// Export of traces. Log lines contain the trace id even if no traces are exported.
     TracingConfig = "tracing"
-    /// URL of the OpenTelemetry collector that receives spans over HTTP (OTLP, protobuf).
-    /// `/v1/traces` is appended to it. If not set, no spans are sent.
+    /// The OpenTelemetry collector that receives spans over HTTP (OTLP, protobuf). `/v1/traces` is
+    /// appended. If not set, no spans are sent.
     otlp_endpoint: Option<HttpUrl> = Unset, Type, Roles::ALL;
     /// Headers for the collector, such as `Authorization=Bearer%20TOKEN`. Values are
     /// percent-decoded, as in `OTEL_EXPORTER_OTLP_HEADERS`.
     otlp_headers: Option<SecretHeaders> = Unset, Type, Roles::ALL;
-    /// CA certificates for the collector's HTTPS, PEM. If not set: the CAs that browsers trust.
+    /// CAs for the collector's HTTPS. If not set: those that browsers trust.
     ca_file: Option<PathBuf> = Unset, Type, Roles::ALL;
-    /// Export one in this many traces that begin in this process. For traces that a client began,
-    /// the client decides.
+    /// Export one in this many traces that begin in this process. A client decides for its own
+    /// traces.
     sample_one_in: u32 = Same("1"), Between("1", "1000000"), Roles::ALL;
 }
 
@@ -516,8 +488,8 @@ section! {
 section! {
     /// ARM processors. Others ignore this section.
     ArmConfig = "arm"
-    /// Prove on BN254 with the vector instructions NEON, unless `prover.instructions` is
-    /// `portable`. If not set, a short timing at start decides.
+    /// Prove on BN254 with NEON, unless `prover.instructions` is `portable`. If not set, a short
+    /// timing at start decides.
     neon: Option<bool> = Unset, Type, Roles::KEYS;
 }
 

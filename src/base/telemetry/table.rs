@@ -214,7 +214,7 @@ const WITH_DATA: &[On] = &[On::Coordinator, On::Worker];
 metrics! {
     section "HTTP" {
         HTTP_REQUESTS: COUNTER, "zkpnet_http_requests_total" ["method", "route", "status"], ALL;
-            "Responses sent, by method, route pattern and status."
+            "Responses sent, by route pattern."
         HTTP_DURATION: REQUEST_TIMES, "zkpnet_http_request_duration_seconds" ["method", "route"],
             ALL;
             "Time from a request's headers to its response, including `?wait=`."
@@ -231,7 +231,7 @@ metrics! {
             ["coordinator"], GATEWAY;
             "Whether a coordinator responds to health checks, by address."
         GATEWAY_REPETITIONS: COUNTER, "zkpnet_gateway_repetitions_total" ["kind"], GATEWAY;
-            "Retries of requests to coordinators: kind is write, read or wait."
+            "Retried requests: kind is write, read or wait."
     }
     section "Raft" {
         RAFT_IS_LEADER: GAUGE, "zkpnet_raft_is_leader", COORDINATOR;
@@ -248,35 +248,35 @@ metrics! {
              a majority confirmed it."
         RAFT_PEER_UP: GAUGE, "zkpnet_raft_peer_up" ["peer"], COORDINATOR,
             only with "several members";
-            "Whether another member has responded within the last seconds, by name."
+            "Whether another member has responded within the last seconds."
         RAFT_PEER_LAST_CONTACT: GAUGE, "zkpnet_raft_peer_last_contact_seconds" ["peer"],
             COORDINATOR, only with "several members";
-            "Age of the newest request to which another member has responded, by name."
+            "Age of the newest request that another member has answered."
         RAFT_MEMBER_HANGS: GAUGE, "zkpnet_raft_member_hangs" ["member"], COORDINATOR,
             only with "a cluster";
-            "Whether a member reports that one of its parts makes no progress, by its name."
+            "Whether a member reports a part that makes no progress."
         RAFT_MEMBERS: GAUGE, "zkpnet_raft_members" ["standing"], COORDINATOR;
-            "Members of the cluster: standing is voter or learner."
+            "Members: standing is voter or learner."
         RAFT_COMMIT_INDEX: GAUGE, "zkpnet_raft_commit_index", COORDINATOR;
-            "Index of the last log entry known to be committed."
+            "Last log entry known to be committed."
         RAFT_APPLIED_INDEX: GAUGE, "zkpnet_raft_applied_index", COORDINATOR;
-            "Index of the last applied log entry."
+            "Last applied log entry."
         RAFT_LAST_LOG_INDEX: GAUGE, "zkpnet_raft_last_log_index", COORDINATOR;
-            "Index of the last log entry."
+            "Last log entry."
         RAFT_SNAPSHOT_INDEX: GAUGE, "zkpnet_raft_snapshot_index", COORDINATOR;
-            "Index of the last log entry in the snapshot; 0 without one."
+            "Last log entry in the snapshot; 0 without one."
         RAFT_COMMANDS: COUNTER, "zkpnet_raft_commands_total" ["outcome"], COORDINATOR;
             "Commands proposed on this node: outcome is committed, not_leader, overloaded, \
              too_large, stopped or unknown."
         RAFT_COMMIT_DURATION: DISK_TIMES, "zkpnet_raft_commit_duration_seconds", COORDINATOR;
-            "Time from proposing a log entry until it is committed and applied, on the leader."
+            "Time from proposing a log entry until the leader has applied it."
         RAFT_APPLY_DURATION: DISK_TIMES, "zkpnet_raft_apply_duration_seconds", COORDINATOR;
-            "Time to apply a batch of log entries to the ledger, including disk writes."
+            "Time to apply a batch of log entries, including disk writes."
         RAFT_FSYNC_DURATION: DISK_TIMES, "zkpnet_raft_log_fsync_duration_seconds", COORDINATOR;
             "Time of one write to the Raft log, including fsync."
         RAFT_SNAPSHOT_DURATION: PROOF_TIMES, "zkpnet_raft_snapshot_duration_seconds" ["kind"],
             COORDINATOR;
-            "Time to build a snapshot or to install a received one: kind is build or install."
+            "Time of a snapshot: kind is build or install."
         RAFT_SNAPSHOT_BYTES: GAUGE, "zkpnet_raft_snapshot_bytes", COORDINATOR;
             "Size of the last snapshot built; 0 before the first."
         RAFT_STORE_BYTES: GAUGE, "zkpnet_raft_store_bytes", COORDINATOR;
@@ -286,10 +286,10 @@ metrics! {
     }
     section "Ledger" {
         TASKS: GAUGE, "zkpnet_tasks" ["status"], COORDINATOR;
-            "Tasks in the ledger by status."
+            "Tasks in the ledger."
         TASKS_TOTAL: COUNTER, "zkpnet_tasks_total" ["outcome"], COORDINATOR;
             "Tasks since the cluster was created: outcome is submitted, completed, failed, \
-             cancelled or forgotten (deleted by retention). The same on every coordinator."
+             cancelled or forgotten (deleted by retention)."
         QUEUE_TASKS: GAUGE, "zkpnet_queue_tasks" ["circuit"], COORDINATOR;
             "Tasks that wait for a worker, without those in back-off. In the ledger's metrics, all \
              circuits of a tenant other than `default` have the label tenant-N."
@@ -325,14 +325,13 @@ metrics! {
              it."
         LEDGER_REJECTIONS: COUNTER, "zkpnet_ledger_rejections_total" ["kind"], COORDINATOR,
             only with "a rejection since the process started";
-            "Committed commands that the ledger rejected, by reason, on the node that proposed \
-             them."
+            "Commands of this node that the ledger rejected after their commit."
     }
     section "Scheduler" {
         SCHEDULER_ENABLED: GAUGE, "zkpnet_scheduler_enabled", COORDINATOR;
             "Whether the scheduler runs on this node."
         SCHEDULER_TASKS_ASSIGNED: COUNTER, "zkpnet_scheduler_tasks_assigned_total", COORDINATOR;
-            "Leases granted, the same on every coordinator."
+            "Leases granted."
         SCHEDULER_ENDED: COUNTER, "zkpnet_scheduler_assignments_ended_total" ["reason"],
             COORDINATOR;
             "Leases that ended without a proof: reason is failed, lost or returned."
@@ -357,8 +356,8 @@ metrics! {
     }
     section "Verifier" {
         VERIFIER_CHECKS: COUNTER, "zkpnet_verifier_checks_total" ["verdict"], COORDINATOR;
-            "Proof verifications on the coordinator: verdict is valid, invalid, malformed or \
-             not_checked (overload). A worker in the same process verifies its own proofs."
+            "Verifications: verdict is valid, invalid, malformed or not_checked (overload). A \
+             worker in the same process verifies its own proofs."
         VERIFIER_DURATION: DISK_TIMES, "zkpnet_verifier_check_duration_seconds", COORDINATOR;
             "Time to verify a proof. In a batch, each proof counts with its share."
     }
@@ -389,7 +388,7 @@ metrics! {
         PROVER_RUNNING: GAUGE, "zkpnet_prover_proofs_running", WORKER;
             "Proofs in progress, including those that wait for threads and memory."
         PROVER_KEYS: GAUGE, "zkpnet_prover_keys", WORKER;
-            "Proving keys in memory, of all kinds of circuits."
+            "Proving keys in memory."
         PROVER_KEY_BYTES: GAUGE, "zkpnet_prover_key_bytes", WORKER;
             "Memory of these proving keys, including their precomputed tables."
     }
@@ -402,13 +401,13 @@ metrics! {
              coordinator."
         ARCHIVE_BATCHES: COUNTER, "zkpnet_archive_batches_total", COORDINATOR,
             only with "a database";
-            "Batches that this node committed to the archive."
+            "Batches that this node archived."
         ARCHIVE_ERRORS: COUNTER, "zkpnet_archive_errors_total", COORDINATOR, only with "a database";
             "Batches that failed and are retried."
         ARCHIVE_UPKEEP_ERRORS: COUNTER, "zkpnet_archive_upkeep_errors_total", COORDINATOR,
             only with "a database";
-            "Failures of maintenance: deleting old tasks, or recording the coordinators. Archiving \
-             continues meanwhile."
+            "Failures to delete old tasks or to record the coordinators. Archiving continues \
+             meanwhile."
         ARCHIVE_BATCH_DURATION: REQUEST_TIMES, "zkpnet_archive_batch_duration_seconds", COORDINATOR,
             only with "a database";
             "Time from reading a batch from the ledger to its commit in the database."
@@ -426,9 +425,9 @@ metrics! {
     }
     section "Storage" {
         STORAGE_FREE: GAUGE, "zkpnet_storage_free_bytes", WITH_DATA;
-            "Available space on the file system of the data directory."
+            "Available space on the data directory's file system."
         STORAGE_SIZE: GAUGE, "zkpnet_storage_size_bytes", WITH_DATA;
-            "Size of the file system of the data directory."
+            "Size of the data directory's file system."
         STORAGE_REFUSALS: COUNTER, "zkpnet_storage_refusals_total", COORDINATOR;
             "Submissions refused because too few coordinators had `storage.free_bytes_min` free."
         FILES: GAUGE, "zkpnet_files" ["state"], COORDINATOR;
@@ -438,28 +437,28 @@ metrics! {
         FILES_DAMAGED: COUNTER, "zkpnet_files_damaged_total", WITH_DATA;
             "Stored files that did not match their digest."
         FILES_REPAIRED: COUNTER, "zkpnet_files_repaired_total", COORDINATOR;
-            "Damaged files that were replaced by another coordinator's copy."
+            "Damaged files replaced by another coordinator's copy."
         BUCKET_UP: GAUGE, "zkpnet_bucket_up", COORDINATOR, only with "a bucket";
             "0 while this node's requests to the bucket fail, else 1."
         BUCKET_LACKING: GAUGE, "zkpnet_bucket_lacking_files", COORDINATOR, only with "a bucket";
             "Files of circuits and open tasks that the bucket lacks. The leader counts them."
         BUCKET_READ_BYTES: COUNTER, "zkpnet_bucket_read_bytes_total", WITH_DATA,
             only with "a bucket";
-            "Bytes of files that this node has read from the bucket."
+            "Bytes that this node has read from the bucket."
     }
     section "Certificates" {
         CERTIFICATE_LEFT: GAUGE, "zkpnet_certificate_left_seconds" ["file"], ALL,
             only with "TLS";
-            "Time until a certificate expires, by file; negative after that."
+            "Time until a certificate expires; negative after that."
     }
     section "Process" {
         UP: GAUGE, "zkpnet_up", ALL;
             "Whether the process works. On a coordinator, whether its task service responds."
         FINDING_SEVERITY: GAUGE, "zkpnet_finding_severity" ["code"], ALL;
-            "How severe the node's findings with this code are: 0 if there is none, 1 for advice, \
-             2 for a warning, and 3 if clients are affected or data is at risk."
+            "Severity of the node's findings: 0 for none, 1 for advice, 2 for a warning, and 3 if \
+             clients are affected or data is at risk."
         BUILD_INFO: GAUGE, "zkpnet_build_info" ["version"], ALL;
-            "Always 1; the version is its label."
+            "Always 1."
         TRACE_SPANS: COUNTER, "zkpnet_trace_spans_total" ["outcome"], ALL;
             "Finished spans: outcome is exported, failed (the collector did not accept them) or \
              dropped (the queue was full). All are 0 without `tracing.otlp_endpoint`."
@@ -483,31 +482,31 @@ metrics! {
     }
 }
 
-/// Returns all metrics in Markdown.
+/// Returns all metrics in Markdown. A section's metrics are grouped by the roles that show them.
 #[must_use]
 pub fn reference_markdown() -> String {
     let mut text = String::new();
     for (title, metrics) in SECTIONS {
         // Writing to a String cannot fail, here and below.
         let _ = write!(text, "### {title}\n\n");
-        text.push_str("| metric | form | labels | on | meaning |\n|---|---|---|---|---|\n");
-        for metric in *metrics {
-            let labels: Vec<String> =
-                metric.labels.iter().map(|label| format!("`{label}`")).collect();
-            let on: Vec<&str> = metric.on.iter().map(|on| on.as_str()).collect();
-            let only =
-                metric.only_with.map(|what| format!(" *Only with {what}.*")).unwrap_or_default();
-            let _ = writeln!(
-                text,
-                "| `{}` | {} | {} | {} | {}{only} |",
-                metric.name,
-                metric.kind.as_str(),
-                labels.join(", "),
-                on.join(", "),
-                metric.help,
-            );
+        let mut metrics = metrics.to_vec();
+        metrics.sort_by_key(|metric| metric.on.len());
+        for group in metrics.chunk_by(|a, b| a.on == b.on) {
+            let Some(first) = group.first() else { continue };
+            let names: Vec<&str> = first.on.iter().map(|on| on.as_str()).collect();
+            let roles = if first.on == ALL { "all".to_owned() } else { names.join(", ") };
+            let _ = write!(text, "Roles: {roles}.\n\n");
+            for Metric { name, kind, labels, help, only_with, .. } in group {
+                let only = only_with.map(|what| format!(", only with {what}")).unwrap_or_default();
+                let labels = if labels.is_empty() {
+                    String::new()
+                } else {
+                    format!("{{{}}}", labels.join(", "))
+                };
+                let _ = writeln!(text, "- `{name}{labels}` ({}{only}): {help}", kind.as_str());
+            }
+            text.push('\n');
         }
-        text.push('\n');
     }
     // The text ends with exactly one line break.
     text.truncate(text.trim_end().len());

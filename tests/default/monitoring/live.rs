@@ -76,7 +76,7 @@ fn every_metric_has_the_form_the_labels_and_the_help_of_the_table(pages: &Pages)
 
 fn the_page_of_metrics_lists_what_is_shown(pages: &Pages) {
     let page = files::text("docs/metrics.md");
-    let rows = page.lines().filter_map(|line| line.strip_prefix("| `")?.split_once('`'));
+    let rows = page.lines().filter_map(|line| line.strip_prefix("- `")?.split_once(['`', '{']));
     let documented: BTreeSet<String> = rows.map(|(name, _)| name.to_owned()).collect();
     let shown = names(pages.all());
     assert!(shown.is_subset(&documented), "{:?}", shown.difference(&documented));

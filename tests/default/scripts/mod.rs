@@ -199,7 +199,7 @@ fn systemd_restarts_every_role_without_end_unless_a_person_must_act() {
 #[test]
 fn systemd_gives_a_worker_the_longest_grace_that_can_be_set() {
     let read = |file: &str| std::fs::read_to_string(root().join(file)).unwrap();
-    assert!(read("docs/configuration.md").contains("| `grace` | a duration, 0ms to 1h |"));
+    assert!(read("docs/configuration.md").contains("- `grace` (0ms to 1h,"));
     let unit = read("config/systemd/zkpnet-worker.service");
     let limit = setting(&unit, "Service", "TimeoutStopSec").and_then(|it| it.strip_suffix("min"));
     assert!(limit.unwrap().parse::<u32>().unwrap() > 60);
