@@ -188,6 +188,7 @@ clients() {
     done
     "$python" "${pip[@]}" wheel --no-deps --no-index --no-build-isolation --wheel-dir "$1" "$temporary/python"
     (cd "$temporary/js" && npm pack --offline --loglevel error --cache "$temporary/npm" --pack-destination "$1")
+    scripts/npm.sh --client "$1/zkpnet-$(version_of_source).tgz"
 }
 
 # chart FOLDER: packs the Helm chart. Helm's own name for it is that of the JavaScript client.

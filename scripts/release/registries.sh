@@ -7,7 +7,7 @@
 #   scripts/release/registries.sh crates FOLDER [--dry-run]    needs CARGO_REGISTRY_TOKEN
 #
 # FOLDER has the release's files. The crates come from this checkout. A dry run needs no credential.
-# For npm, GITHUB_REPOSITORY must be set to OWNER/NAME.
+# npm gets the files as they are, so a version that was published by hand is recognised.
 # The tools read the tokens from the environment, and run no code of the packages.
 # For tests, ZKPNET_PYTHON may name a Python with uv, and CRATES_INDEX the index of cargo's default registry.
 set -euo pipefail
@@ -37,7 +37,7 @@ npm_digest() {
 }
 
 to_npm() {
-    local name digest address options=(--ignore-scripts "${dry_run[@]}")
+    local name file digest address options=(--ignore-scripts "${dry_run[@]}")
     cd "$temporary"
     if [ -n "${NPM_TOKEN:+set}" ]; then
         address=$(npm config get registry)
@@ -51,17 +51,10 @@ to_npm() {
             digest=$(npm_digest "$name")
             [ -n "$digest" ] || { say "skipped $name, because npm would make its first version the latest"; continue; }
         fi
-        # Trusted publishing needs the repository's address, which the source does not have.
-        mkdir "$name"
-        tar -xf "$files/$name-$version.tgz" -C "$name"
-        tar -xOf "$files/$name-$version.tgz" package/package.json |
-            jq --arg url "git+https://github.com/${GITHUB_REPOSITORY:?}.git" '.repository = { type: "git", $url }' \
-                > "$name/package/package.json"
-        # Every run must make the same bytes. The registry gets only plain files, as from `npm pack`.
-        (cd "$name" && find package -type f | LC_ALL=C sort |
-            tar --owner 0 --group 0 --mode u=rwX,go=rX --mtime @499162500 -czf "../$name.tgz" --files-from -)
+        file=$files/$name-$version.tgz
+        [ -f "$file" ] || fail "$file is missing"
         digest=$(npm_digest "$name@$version")
-        is_published "$name" "$digest" "$(sha1sum "$name.tgz")" || npm publish "./$name.tgz" "${options[@]}"
+        is_published "$name" "$digest" "$(sha1sum < "$file")" || npm publish "$file" "${options[@]}"
     done
 }
 

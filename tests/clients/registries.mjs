@@ -18,7 +18,8 @@ const PACKAGES = ["zkpnet-prover", "zkpnet-snarkjs", "zkpnet"];
 const long = { skip: !process.env.ZKPNET_LONG };
 const root = fileURLToPath(new URL("../..", import.meta.url));
 const folder = fs.mkdtempSync(`${tmpdir()}/registries-`);
-const shell = (line) => execFileSync("bash", ["-ec", line, root], { cwd: folder, encoding: "utf8" });
+const shell = (line) =>
+  execFileSync("bash", ["-ec", line, root], { cwd: folder, encoding: "utf8", env: { ...process.env, GITHUB_REPOSITORY: "owner/name" } });
 const crates = shell('"$0/scripts/release/crates.sh" --list').trim().split(" ");
 
 function write(path, text) {
@@ -46,6 +47,12 @@ const uploads = {
   },
 };
 
+/** npm's registry takes only plain files. */
+function hasFolders(upload) {
+  const [{ data }] = Object.values(JSON.parse(upload)._attachments);
+  return /^d/m.test(execFileSync("tar", ["-tvz"], { input: Buffer.from(data, "base64"), encoding: "utf8" }));
+}
+
 const locked = new Set(fs.readFileSync(`${root}/Cargo.lock`, "utf8").match(/\w{64}/g));
 const isLocked = (entry) => locked.has(/"cksum": ?"(\w+)"/.exec(entry)?.[1]);
 
@@ -64,6 +71,7 @@ const server = createServer(async (request, response) => {
     const text = name.startsWith("zkpnet") ? JSON.stringify(stored.get(name)) : cachedIndex(path.join("/"));
     return response.writeHead(text ? 200 : 404).end(text);
   }
+  if (registry === "npm" && hasFolders(body)) return response.writeHead(415).end('{"error": "invalid path: package/"}');
   const expected = { npm: `Bearer ${TOKEN}`, pypi: `Basic ${btoa(`__token__:${TOKEN}`)}`, crates: TOKEN };
   const status = request.headers.authorization === expected[registry] ? (statuses.shift() ?? 200) : 403;
   if (status === 200) stored.set(...uploads[registry](body));
@@ -80,14 +88,13 @@ write("cargo/config.toml", `
   source.crates-io.replace-with = "mock"`);
 
 /** The tools inherit no setting and no credential. The proxy drops requests for other hosts. */
-async function run(line, variables, code = 0, checkout = root) {
+async function bash(words, variables, code = 0) {
   const env = {
     PATH: `${folder}/bin:${process.env.PATH}`,
     HOME: folder,
     RUSTUP_HOME: process.env.RUSTUP_HOME ?? `${homedir()}/.rustup`,
     RUSTUP_TOOLCHAIN: process.env.RUSTUP_TOOLCHAIN,
     ZKPNET_PYTHON: process.env.ZKPNET_PYTHON,
-    GITHUB_REPOSITORY: "owner/name",
     CARGO_HOME: `${folder}/cargo`,
     CRATES_INDEX: `${url}/crates`,
     UV_PUBLISH_URL: `${url}/pypi/`,
@@ -97,8 +104,6 @@ async function run(line, variables, code = 0, checkout = root) {
     no_proxy: "127.0.0.1",
     ...variables,
   };
-  // The trace shows every command's arguments.
-  const words = ["-x", `${checkout}/scripts/release/registries.sh`, ...line.split(" ")];
   const [error, ...output] = await new Promise((resolve) => {
     execFile("bash", words, { cwd: folder, env, timeout: 600_000 }, (...result) => resolve(result));
   });
@@ -108,15 +113,22 @@ async function run(line, variables, code = 0, checkout = root) {
   return said;
 }
 
+/** The trace shows every command's arguments. */
+const run = (line, variables, code, checkout = root) =>
+  bash(["-x", `${checkout}/scripts/release/registries.sh`, ...line.split(" ")], variables, code);
+
 /** Makes the npm packages of a version, without engines, and a checkout that has this version. */
 function release(version) {
-  for (const [name, source] of [["zkpnet", "clients/js"], ["zkpnet-prover", "bindings/node"]]) {
+  for (const source of ["clients/js", "bindings/node"]) {
     const manifest = fs.readFileSync(`${root}/${source}/package.json`, "utf8");
     write(`${version}/${source}/package.json`, manifest.replace(JSON.parse(manifest).version, version));
-    shell(`cd ${version}; cp "$0"/${source}/*.js ${source}
-      tar -czf ${name}-${version}.tgz --transform s,${source},package, ${source}`);
+    shell(`cd ${version}; cp "$0"/${source}/*.js ${source}`);
   }
-  shell(`cd ${version}; cp -r "$0/scripts" .; scripts/npm.sh zkpnet-prover-${version}.tgz`);
+  shell(`cd ${version}; cp -r "$0/scripts" .; mkdir -p bindings/node/dist
+    touch bindings/node/{zkpnet.node,dist/{module.js,browser.js,browser.mjs},{.,dist}/THIRD-PARTY-NOTICES.txt}
+    tar -czf zkpnet-prover-${version}-linux.tgz --transform s,bindings/node,package, bindings/node
+    tar -czf zkpnet-${version}.tgz --transform s,clients/js,package, clients/js
+    scripts/npm.sh .; scripts/npm.sh --client zkpnet-${version}.tgz`);
   return (options, variables, code) => run(`npm ${version}${options}`, variables, code, version);
 }
 
@@ -137,6 +149,19 @@ test("a dry run packs every npm package", async () => {
   assert.equal(stored.size, 0);
 });
 
+test("npm takes a release's files by hand, and the script recognises them", async () => {
+  const publish = release("1.0.0");
+  write("by-hand.npmrc", `${url.replace("http:", "")}/npm/:_authToken=${TOKEN}`);
+  const byHand = (name, code) => bash(["-c", `npm publish --userconfig by-hand.npmrc ./1.0.0/${name}.tgz`], {}, code);
+  assert.match(await byHand("zkpnet-prover-1.0.0-linux", 1), /415/);
+  for (const name of PACKAGES) {
+    await byHand(`${name}-1.0.0`);
+    assert.equal(stored.get(name).versions["1.0.0"].repository.url, "git+https://github.com/owner/name.git");
+  }
+  const said = await publish("", { NPM_TRUSTED_PUBLISHER: "1" });
+  assert.deepEqual(said.match(/(?<=^npm: )\S+(?= 1.0.0 is already there$)/gm), PACKAGES);
+});
+
 test("npm gets the rest after a failure, and no prerelease as the latest", long, async () => {
   const [stable, candidate, token] = [release("1.0.0"), release("2.0.0-rc.1"), { NPM_TOKEN: TOKEN }];
   const tags = () => PACKAGES.map((name) => stored.get(name)["dist-tags"]);
@@ -149,7 +174,6 @@ test("npm gets the rest after a failure, and no prerelease as the latest", long,
   assert.deepEqual(tags(), Array(3).fill({ latest: "1.0.0" }));
   const [prover, alias] = PACKAGES.map((name) => stored.get(name).versions["1.0.0"]);
   assert.deepEqual([prover.bin, Object.keys(alias.bin)], [undefined, ["snarkjs"]]);
-  assert.equal(prover.repository.url, "git+https://github.com/owner/name.git");
   prover.dist.shasum = "0";
   assert.match(await stable("", token, 1), /with other contents/);
 

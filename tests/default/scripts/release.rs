@@ -2,6 +2,7 @@
 //! In `tests/system/`, `compose/` installs the package, and `clients/installed.rs` the clients.
 
 use crate::scripts::root;
+use serde_json::Value;
 use std::fs;
 use std::path::Path;
 use std::process::Command;
@@ -33,6 +34,23 @@ built x86_64-apple-darwin libzkpnet_node.dylib
 built x86_64-pc-windows-msvc zkpnet_node.dll .exe
 built x86_64-unknown-linux-musl "libzkpnet_node.so runtime-notices.txt"
 exec scripts/release.sh --systems native"#;
+
+const NPM_PACKAGES: [&str; 3] = ["zkpnet-prover", "zkpnet-snarkjs", "zkpnet"];
+/// What a package calls the repository of [`run_in`].
+const REPOSITORY: &str = "git+https://github.com/owner/name.git";
+
+/// Packs stand-ins for npm. The arguments are the checkout, the version, and the files' date and umask.
+const PACK_FOR_NPM: &str = r#"set -e
+umask $4
+mkdir -p package/dist
+cp "$1/bindings/node/package.json" package
+(cd package && touch -t $3 cli.js zkpnet.node THIRD-PARTY-NOTICES.txt)
+(cd package/dist && touch -t $3 module.js browser.js browser.mjs THIRD-PARTY-NOTICES.txt)
+tar -czf zkpnet-prover-$2-linux.tgz package
+"$1/scripts/npm.sh" .
+cp "$1/clients/js/package.json" package
+tar -czf zkpnet-$2.tgz package
+"$1/scripts/npm.sh" --client zkpnet-$2.tgz"#;
 
 /// What `wasm.sh` makes.
 const DIST: [&str; 3] = ["dist/module.js", "dist/browser.js", "dist/browser.mjs"];
@@ -164,6 +182,10 @@ fn released_on(machine: &str, version: &str) -> TempDir {
     succeeded(Command::new("cp").current_dir(root()).arg("-r").args(sources).arg(folder));
     let program = format!("echo zkpnet {version}; [ \"$1\" != man ] || touch \"$3/zkpnet.1\"");
     let wasm = format!("cd bindings/node; mkdir -p dist; echo built | tee {}", DIST.join(" "));
+    let npm = format!(
+        r#"for last; do :; done; mkdir package; cp package.json package
+        tar -czf "$last/zkpnet-{VERSION}.tgz" package"#
+    );
     let stand_ins = [
         ("target/portable/dist/zkpnet", &*program),
         ("target/portable/dist/zkpnet-bench", ""),
@@ -189,7 +211,7 @@ fn released_on(machine: &str, version: &str) -> TempDir {
         ("bin/patchelf", ""),
         ("bin/objcopy", r#"cp "$2" "$3""#),
         ("bin/python", ""),
-        ("bin/npm", r#"for last; do :; done; touch "$last/client.tgz""#),
+        ("bin/npm", &*npm),
     ];
     for (name, text) in stand_ins {
         fs::create_dir_all(folder.join(name).parent().unwrap()).unwrap();
@@ -245,6 +267,33 @@ fn assert_npm_packages_have_their_engines(out: &Path, package: &str) {
     assert_has_webassembly(&all);
 }
 
+/// npm's registry refuses entries for folders, and trusted publishing needs the repository.
+fn assert_is_for_npm(package: &Path, repository: Option<&str>) {
+    let entries = succeeded(Command::new("tar").arg("-tvf").arg(package));
+    assert!(entries.lines().all(|entry| entry.starts_with('-')), "{entries}");
+    let manifest: Value = serde_json::from_str(&member(package, "package.json")).unwrap();
+    assert_eq!(manifest["repository"]["url"].as_str(), repository, "{manifest}");
+}
+
+#[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
+fn the_files_for_npm_have_no_folders_and_the_same_contents_give_the_same_bytes() {
+    for (variable, repository) in [("", None), ("owner/name", Some(REPOSITORY))] {
+        let pack = |date: &str, umask: &str| {
+            let folder = tempfile::tempdir().unwrap();
+            let mut shell = Command::new("sh");
+            shell.args(["-c", PACK_FOR_NPM, "sh"]).arg(root()).args([VERSION, date, umask]);
+            succeeded(shell.current_dir(folder.path()).env("GITHUB_REPOSITORY", variable));
+            NPM_PACKAGES.map(|name| {
+                let package = folder.path().join(format!("{name}-{VERSION}.tgz"));
+                assert_is_for_npm(&package, repository);
+                fs::read(package).unwrap()
+            })
+        };
+        assert!(pack("202001010000", "022") == pack("202102020000", "077"), "the bytes differ");
+    }
+}
+
 #[test]
 #[ignore = "needs dpkg-deb"]
 fn the_files_of_all_systems_are_published_together_with_one_list_of_checksums() {
@@ -263,9 +312,9 @@ fn the_files_of_all_systems_are_published_together_with_one_list_of_checksums() 
     add_missing_files();
     let mut expected = [
         "SHA256SUMS",
-        "client.tgz",
         "zkp-coordinator-V-arm64.tar.gz",
         "zkp-coordinator-V.tar.gz",
+        "zkpnet-V.tgz",
         "zkpnet-chart-V.tgz",
         "zkpnet-prover-V.tgz",
         "zkpnet-rust-V.tar.gz",
@@ -291,6 +340,9 @@ fn the_files_of_all_systems_are_published_together_with_one_list_of_checksums() 
         assert_eq!(sums.lines().count(), expected.len() - 1, "{sums}");
     }
     assert_archives_have_notices(&out);
+    for name in NPM_PACKAGES {
+        assert_is_for_npm(&out.join(format!("{name}-{VERSION}.tgz")), Some(REPOSITORY));
+    }
     assert_npm_packages_have_their_engines(&out, "zkpnet-prover");
     assert_npm_packages_have_their_engines(&out, "zkpnet-snarkjs");
     for architecture in ["amd64", "arm64"] {
@@ -405,6 +457,28 @@ fn the_workflows_only_call_cargo_gh_and_our_scripts_and_publish_last() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
+fn a_job_on_linux_gets_micromamba_without_conda_and_root_gets_the_repository() {
+    for (architecture, platform) in [("X64", "linux-64"), ("ARM64", "linux-aarch64")] {
+        let copy = copy_with_stand_ins("x86_64", "none");
+        let folder = copy.path();
+        // These would change the machine, or need what was downloaded.
+        for name in ["sudo", "rustup", "npm", "curl", "sha256sum", "chmod"] {
+            write_script(&folder.join("bin").join(name), r#"echo "ran ${0##*/} $*""#);
+        }
+        let job = format!(
+            r#"unset CONDA
+            export RUNNER_ENVIRONMENT=github-hosted RUNNER_OS=Linux RUNNER_ARCH={architecture}
+            HOME="$PWD" RUNNER_TEMP="$PWD" exec scripts/ci/on-github.sh cargo build"#
+        );
+        write_script(&folder.join("job"), &job);
+        let said = run_in(folder, "./job", 0);
+        assert!(said.contains(&format!("/micromamba-{platform}\n")), "{said}");
+        assert!(said.contains(" GITHUB_REPOSITORY=owner/name cargo build\n"), "{said}");
+    }
+}
+
+#[test]
 #[ignore = "needs dpkg-deb"]
 fn the_package_is_made_from_relative_paths_has_the_manual_and_says_what_a_purge_leaves() {
     let folder = tempfile::tempdir().unwrap();
@@ -423,8 +497,8 @@ fn the_package_is_made_from_relative_paths_has_the_manual_and_says_what_a_purge_
     said_with(0, &run(Path::new("dpkg-deb"), &unpack));
 
     let docs = folder.path().join("files/usr/share/doc/zkpnet/docs");
-    let summary = read("docs/SUMMARY.md");
-    let pages = summary.split("](").skip(1).map(|rest| rest.split(')').next().unwrap());
+    let index = read("docs/README.md");
+    let pages = index.split("](").skip(1).map(|rest| rest.split([')', '#']).next().unwrap());
     assert!(pages.clone().count() > 20);
     for page in pages {
         assert!(docs.join(page).is_file(), "the package lacks {page}");
