@@ -25,7 +25,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 360
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
           # The tests build the last release from the history.
@@ -35,7 +35,7 @@ jobs:
           shared-key: ${{ matrix.cache || 'test' }}
           save-if: ${{ matrix.cache == matrix.part && github.ref == 'refs/heads/main' }}
       - if: matrix.part == 'services' || matrix.part == 'kubernetes'
-        uses: actions/cache@v4
+        uses: actions/cache@v6
         with:
           path: target/released
           key: released-${{ hashFiles('scripts/ci/released.sh') }}
@@ -51,7 +51,7 @@ jobs:
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 120
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - run: scripts/ci/on-github.sh cargo build --release --locked

@@ -32,15 +32,6 @@ sudo apt-get install -y -qq debian-archive-keyring debootstrap patchelf python3-
 
 tools=$RUNNER_TEMP/tools
 mkdir -p "$tools/bin"
-if ! command -v micromamba > /dev/null; then
-    "$CONDA/bin/conda" create --yes --quiet --prefix "$tools/conda" --override-channels --channel conda-forge micromamba
-    ln -s "$tools/conda/bin/micromamba" "$tools/bin/"
-fi
-# Ubuntu's package docker-compose is too old for the runner's engine.
-printf '#!/bin/sh\nexec docker compose "$@"\n' > "$tools/bin/docker-compose"
-chmod +x "$tools/bin/docker-compose"
-# Debian's version. The runner has the newest, whose defaults and built-in types differ.
-npm install --global --loglevel error --prefix "$tools" typescript@4.8.4
 
 # download NAME URL SHA256: installs a program of its makers' own release.
 download() {
@@ -48,6 +39,19 @@ download() {
     sha256sum --check <<< "$3  $tools/bin/$1"
     chmod +x "$tools/bin/$1"
 }
+# The runners for ARM have no conda that could install it.
+micromamba=https://github.com/mamba-org/micromamba-releases/releases/download/2.9.0-0/micromamba-linux
+if [ "$RUNNER_ARCH" = ARM64 ]; then
+    download micromamba "$micromamba-aarch64" 9f93b974adcb4d166996af969b6cd371287d1a3e52733704727884d9b74cb7a7
+else
+    download micromamba "$micromamba-64" 366cd9cd8be14df1ab8ed50352a82111082a36686b2d389fdb79a92c3fafb3e3
+fi
+# Ubuntu's package docker-compose is too old for the runner's engine.
+printf '#!/bin/sh\nexec docker compose "$@"\n' > "$tools/bin/docker-compose"
+chmod +x "$tools/bin/docker-compose"
+# Debian's version. The runner has the newest, whose defaults and built-in types differ.
+npm install --global --loglevel error --prefix "$tools" typescript@4.8.4
+
 if [ "${*: -1}" = solc ]; then
     download solc https://binaries.soliditylang.org/linux-amd64/solc-linux-amd64-v0.8.30+commit.73712a01 \
         f3e987dc6ecebd4bd350c48edcbc320b46cf9e3109bd3fc3d88f1acaf4c428f7
@@ -61,5 +65,7 @@ fi
 # The steps that prune and save the caches do not run as root.
 cargo_home=${CARGO_HOME:-$HOME/.cargo}
 trap 'sudo chown -R "$(id -u):$(id -g)" . "$cargo_home" || true' EXIT
+# sudo drops the other variables. scripts/npm.sh needs the repository.
 sudo --set-home env PATH="$tools/bin:$PATH" RUSTUP_HOME="${RUSTUP_HOME:-$HOME/.rustup}" \
-    CARGO_HOME="$cargo_home" RUSTUP_TOOLCHAIN="$rust" DEBIAN_FRONTEND=noninteractive "$@"
+    CARGO_HOME="$cargo_home" RUSTUP_TOOLCHAIN="$rust" DEBIAN_FRONTEND=noninteractive \
+    GITHUB_REPOSITORY="$GITHUB_REPOSITORY" "$@"
