@@ -11,25 +11,18 @@ usage() {
   echo "ZKP_BINARY names another zkpnet than target/release/zkpnet, which is built when it is not there."
 }
 
-# is_old PROGRAM: whether it lacks the command. It can still run the nodes.
-is_old() {
-  local status=0
-  "$1" cluster local --help >/dev/null 2>&1 </dev/null || status=$?
-  [ $status = 2 ]
-}
-
 # local_cluster COMMAND OPTION…: becomes the program, which thus gets the script's signals.
 local_cluster() {
   local command=$1 program=${ZKP_BINARY:-}
   shift
   case ${1:-} in -h|--help) usage; exit 0 ;; esac
-  if [ -z "$program" ] || is_old "$program"; then
+  if [ -z "$program" ]; then
     program=${CARGO_TARGET_DIR:-$root/target}/release/zkpnet
-    if [ ! -x "$program" ] || is_old "$program"; then
+    if [ ! -x "$program" ]; then
       echo "building $program, which takes minutes …" >&2
       (cd "$root" && cargo build --release) >&2
     fi
   fi
-  exec "$program" cluster local "$command" --program "${ZKP_BINARY:-$program}" \
+  exec "$program" cluster local "$command" --program "$program" \
     --config-dir "$root/config" --data "$root/data/cluster" "$@"
 }
