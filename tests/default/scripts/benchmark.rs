@@ -71,25 +71,31 @@ fn stored_results_are_summarised_by_their_median_and_worst_case() {
     let folder = tempfile::tempdir().unwrap();
     let cost = |seconds: u32| json!([{"seconds": seconds, "wall_seconds": 1}]);
     // The second result for `a` replaces the first.
-    let results = [("a", 20), ("b", 9), ("c", 2), ("a", 3)].map(|(circuit, seconds)| {
-        let rounds = json!({"zkpnet": cost(seconds), "baseline": cost(5), "peer": cost(10)});
-        let result = json!({
-            "table": "Proofs", "feature": "task", "input": circuit, "peer": "a <peer>",
-            "rounds": rounds, "gaps": {},
-        });
-        result.to_string()
-    });
+    let mut results = Vec::new();
+    for (circuit, seconds) in [("a", 20), ("b", 9), ("c", 2), ("a", 3)] {
+        for (feature, seconds) in [("warm task", seconds), ("`groth16 prove`", seconds + 1)] {
+            let rounds = json!({"zkpnet": cost(seconds), "baseline": cost(5), "peer": cost(10)});
+            let result = json!({
+                "table": "Proofs", "feature": feature, "input": circuit, "peer": "a <peer>",
+                "rounds": rounds, "gaps": {},
+            });
+            results.push(result.to_string());
+        }
+    }
     fs::write(folder.path().join("results"), results.join("\n")).unwrap();
     let arguments = ["--show", "--results", "results", "--picture", "chart.svg"];
     let tables = said_with(0, &benchmark(folder.path(), &arguments));
     for rows in [
-        "| **median** | 0.30 |\n| **worst case** | 0.90 |",
-        "| **median** | 0.60 |\n| **worst case** | 1.80 |",
+        "| **median** | 0.30 | 0.40 |\n| **worst case** | 0.90 | 1.00 |",
+        "| **median** | 0.60 | 0.80 |\n| **worst case** | 1.80 | 2.0 |",
     ] {
         assert!(tables.contains(rows), "{tables}");
     }
     let picture = fs::read_to_string(folder.path().join("chart.svg")).unwrap();
-    // The peer and zkpnet each have an entry in the legend, a median and a worst case.
-    assert_eq!(picture.matches("<rect").count(), 6, "{picture}");
-    assert!(picture.contains(">a &lt;peer&gt;</text>"), "{picture}");
+    assert_eq!(picture.matches("<rect").count(), 3, "{picture}");
+    for part in ["median of 3 circuits", ">a &lt;peer&gt;<", ">1<", ">0.4<", ">0.3<"] {
+        assert!(picture.contains(part), "{part} is not in:\n{picture}");
+    }
+    let incomplete = [&arguments[..], &["--skip", "warm task: b"]].concat();
+    assert!(said_with(1, &benchmark(folder.path(), &incomplete)).contains("of every circuit"));
 }
