@@ -33,8 +33,11 @@ fi
 source=target/book-source
 rm -rf "$source"
 pages "$source"
-# mdbook looks for the list of pages in the root.
-sed 's,](,](docs/,; s,docs/\.\./,,' docs/SUMMARY.md > "$source/SUMMARY.md"
+# mdbook looks for the list of pages in the root. It takes only titles of parts, and bare links.
+awk '/^# / { print "[" substr($0, 3) "](README.md)" }
+    /^## / { print "\n" substr($0, 2) "\n" }
+    match($0, /^ *- \[[^]]*\]\([^)]*\)/) { print substr($0, 1, RLENGTH) }' docs/README.md |
+    sed 's,](,](docs/,; s,docs/\.\./,,' > "$source/SUMMARY.md"
 "$tools/bin/mdbook" build docs
 # mdbook puts a copy of the first page here, in which links do not work.
 echo '<!doctype html><meta http-equiv="refresh" content="0; url=docs/README.html">' > target/book/index.html
