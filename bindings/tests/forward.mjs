@@ -181,6 +181,7 @@ test("no name of a file or an input passes a call on", ADDON, async (t) => {
 test("no refusal gets a second opinion", ADDON, async (t) => {
   const calls = install(t);
   await assert.rejects(zKey.newZKey("gates.r1cs", "ceremony/bn128.ptau", { type: "mem" }), { code: "ZKPNET_INVALID_FILE", message: /custom gates/ });
+  assert.match(command("ri gates.r1cs"), /^0 .*Groth16 cannot prove its custom gates/s);
   await assert.rejects(zKey.verifyFromR1cs("gates.r1cs", "ceremony/bn128.ptau", "ceremony/bn128.zkey"), /custom gates/);
   await assert.rejects(zKey.exportJson("bad/truncated.zkey"), { code: "ZKPNET_INVALID_FILE" });
   await assert.rejects(groth16.prove("plonk.zkey", age("circuit.wtns")), /is a PLONK key/);
@@ -191,7 +192,7 @@ test("no refusal gets a second opinion", ADDON, async (t) => {
 test("the command passes on its arguments, and has the exit code of snarkjs", (t) => {
   install(t);
   const input = age("input.json");
-  const lines = ["PKS a -v", "zkev plonk.zkey", `zkesc ${age("public.json")} plonk.json`, "ri gates.r1cs", `wc prime.wasm ${input}`];
+  const lines = ["PKS a -v", "zkev plonk.zkey", `zkesc ${age("public.json")} plonk.json`, `wc prime.wasm ${input}`];
   for (const line of lines) {
     assert.equal(command(line), `7 original ${line}\nzkpnet: snarkjs 0.7.6 runs this command, with its own checks\n`);
   }

@@ -50,7 +50,7 @@ function curveName(given) {
  * @returns {string[]}
  */
 export function snarkjsSignals(given) {
-  const signals = parsed(given);
+  const signals = parsed(given, parseExactly);
   const texts = signals === null ? [] : withText(signals);
   if (Array.isArray(texts) && texts.every((it) => typeof it === "string")) return texts;
   throw new TypeError(
@@ -83,14 +83,43 @@ function isRecord(value) {
 
 /**
  * @param {unknown} value A JSON file as bytes, or what it contains.
+ * @param {(text: string) => unknown} parse
  * @returns {unknown}
  */
-function parsed(value) {
+function parsed(value, parse = JSON.parse) {
   const bytes = asBytes(value);
   if (!bytes) return value;
   // Some builds of rapidsnark write their whole buffer.
   const text = asText(bytes);
-  return JSON.parse(text.slice(0, text.replaceAll("\0", " ").trimEnd().length));
+  return parse(text.slice(0, text.replaceAll("\0", " ").trimEnd().length));
+}
+
+/**
+ * Reads JSON, and makes a string of each number, which `JSON.parse` would round.
+ *
+ * @param {string} text
+ * @returns {unknown}
+ */
+function parseExactly(text) {
+  // The pattern finds the strings and numbers only of valid JSON.
+  JSON.parse(text);
+  const tokens = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
+  return JSON.parse(text.replace(tokens, (token) => (token.startsWith('"') ? token : `"${exactDigits(token)}"`)));
+}
+
+/**
+ * The digits of a JSON number such as `18.0` or `180e-1`. Other numbers stay as they are.
+ *
+ * @param {string} number
+ * @returns {string}
+ */
+function exactDigits(number) {
+  const [mantissa, exponent = "0"] = number.split(/e/i);
+  const [whole, fraction = ""] = mantissa.split(".");
+  const significant = (whole + fraction).match(/^.*[1-9]/)?.[0];
+  if (!significant) return "0";
+  const zeros = Number(exponent) + whole.length - significant.length;
+  return zeros >= 0 && zeros < 256 ? significant + "0".repeat(zeros) : number;
 }
 
 /**

@@ -12,18 +12,13 @@ import { checkedKey } from "./keys.js";
 import { msm } from "./msm.js";
 import { known } from "./options.js";
 
-/** Reads a number. Each has only one valid form, so that texts can be compared. */
+/** Reads decimal digits, or hex digits after `0x`. */
 function number(text, modulus) {
-  const isNumber = typeof text === "string" && /^(0|[1-9][0-9]{0,999})$/.test(text);
-  const value = isNumber ? BigInt(text) : -1n;
+  const isNumber = typeof text === "string" && /^(0x[0-9a-fA-F]+|[0-9]+)$/.test(text);
+  // Converting a long text takes quadratic time.
+  const value = isNumber && text.replace(/^(0x)?0*/, "").length < 1000 ? BigInt(text) : -1n;
   if (value < 0n || value >= modulus) throw new TypeError("not a number below the modulus");
   return value;
-}
-
-/** Reads a number of a point. Unlike a signal, it may have hex digits or leading zeros. */
-function coordinate(text, modulus) {
-  const isNumber = typeof text === "string" && /^(0x[0-9a-fA-F]{1,999}|[0-9]{1,999})$/.test(text);
-  return number(isNumber ? String(BigInt(text)) : text, modulus);
 }
 
 /** The remainder, which is never negative. */
@@ -68,7 +63,7 @@ class Curve {
     if (!pairs.every((it) => Array.isArray(it) && it.length === 2)) {
       throw new TypeError("a coordinate in G2 is not a pair");
     }
-    const [u, v, z = [1n, 0n]] = pairs.map((pair) => pair.map((it) => coordinate(it, this.p)));
+    const [u, v, z = [1n, 0n]] = pairs.map((pair) => pair.map((it) => number(it, this.p)));
     // The point at infinity becomes (0, 0), which is on no curve.
     const factor = this.inverse(z) ?? [0n, 0n];
     const square = this.times(factor, factor);

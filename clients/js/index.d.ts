@@ -645,8 +645,8 @@ export class Client {
  * as bytes. The key may also be the output of `zkpnet circuit verifying-key`. It must come from a
  * source that you trust. A key that comes with the proof shows nothing.
  *
- * Signals are integers, or decimal strings without leading zeros. Other strings make the proof
- * invalid, so that a nullifier has only one spelling.
+ * Signals are integers, or strings of decimal digits or of `0x` and hex digits. One value has
+ * several spellings, so compare signals such as nullifiers as BigInts.
  *
  * Throws TypeError if an argument has the wrong type, or if the key is wrong. That includes a key
  * for which anyone can forge proofs, unless `allowTestKey` is true.

@@ -1,6 +1,7 @@
 //! Tasks, their events and their proofs.
 
 use crate::open_enums::{PriorityName, StatusName};
+use indexmap::IndexMap;
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Deserializer, Serialize};
 use std::collections::BTreeMap;
@@ -30,7 +31,7 @@ pub struct TaskDocument {
     pub circuit_version: Option<String>,
     /// Whether all public signals were fixed before a worker got the task. If false, the proof is
     /// verified too, but only the worker vouches that its outputs come from these private inputs.
-    /// Absent if an earlier release has not recorded it.
+    /// Absent if that is not recorded.
     pub outputs_checked: Option<bool>,
     /// False if the task's inputs are not kept. Otherwise absent, as for a task that only the
     /// archive has.
@@ -45,8 +46,9 @@ pub struct TaskDocument {
     pub export: Option<ExportedProof>,
     /// The root of the Merkle tree.
     pub merkle_root: Option<String>,
-    /// The public inputs by name, as canonical field elements.
-    pub public_inputs: BTreeMap<String, String>,
+    /// The public signals by name, as canonical field elements, in the verifier's order.
+    #[schema(value_type = BTreeMap<String, String>)]
+    pub public_inputs: IndexMap<String, String>,
     /// The digest of the verifying key that verified the proof.
     pub verifying_key: Option<String>,
     /// The `verifying_key` of the submission. Absent for a task that only the archive has.
@@ -94,7 +96,7 @@ pub struct TaskDocument {
     /// The CPU time of all attempts that workers have reported, in milliseconds.
     pub cpu_ms: Option<u64>,
     /// Who submitted the task: `key:` and the id of an API key, `jwt:` and the subject of a token,
-    /// `cluster-token` or `anonymous`. Absent if an earlier release accepted it.
+    /// `cluster-token` or `anonymous`. Absent if that is not recorded.
     #[schema(example = "key:3fa1c05b6d7e8f90")]
     pub submitted_by: Option<String>,
     /// Why a pending task waits. Absent in lists.

@@ -243,7 +243,7 @@ fn add_files(
     let [r1cs, wasm, sym, zkey, ptau] = &files.0;
     let send = |path: &Option<PathBuf>| path.as_ref().map(|path| upload(client, path)).transpose();
     let inputs = args.inputs.iter().map(|name| name.trim().to_owned());
-    // Options that are not set are left out, because the release d6365a7f refuses `dev_key`.
+    // Options that are not set are left out, because a server that is not upgraded refuses them.
     let body = AddCircuitRequest {
         name: name.to_owned(),
         r1cs: send(r1cs)?,
@@ -332,14 +332,19 @@ const SIGNALS_SHOWN: usize = 16;
 fn describe(circuit: CircuitDocument) -> String {
     let preparation = prepare::summary(&circuit);
     let CircuitDocument { circuit: name, curve, public_inputs: mut signals, .. } = circuit;
-    let (count, constraints) = (signals.len(), cell(&circuit.constraints));
+    let count = signals.len();
+    let constraints = match circuit.constraints {
+        Some(1) => "1 constraint".to_owned(),
+        other => format!("{} constraints", cell(&other)),
+    };
     if count > SIGNALS_SHOWN {
         signals.splice(SIGNALS_SHOWN.., ["…".to_owned()]);
     }
     let names = if count == 0 { String::new() } else { format!(" ({})", signals.join(", ")) };
-    let signals = format!("{count} public signals{names}");
-    let key = circuit.key_origin.map_or("no key yet".to_owned(), |origin| format!("key {origin}"));
-    let mut lines = vec![format!("{name}  {curve}  {constraints} constraints  {signals}  {key}")];
+    let signals = format!("{count} public signal{}{names}", if count == 1 { "" } else { "s" });
+    let key =
+        circuit.key_origin.map_or("no key yet".to_owned(), |origin| format!("key origin {origin}"));
+    let mut lines = vec![format!("{name}  {curve}  {constraints}  {signals}  {key}")];
     for input in circuit.inputs.unwrap_or_default() {
         let length: String = input.dimensions.iter().map(|length| format!("[{length}]")).collect();
         let public = if input.public { "public" } else { "private" };
@@ -449,7 +454,8 @@ fn wait_for_replacement(
 
 fn list_circuits(service: &ServiceArgs) -> Result<Verdict, Failure> {
     let response = service.client()?.list("circuits")?;
-    service.printer().show(&response, |CircuitListResponse { circuits, .. }| {
+    service.printer().show(&response, |CircuitListResponse { mut circuits, .. }| {
+        circuits.sort_by_key(|circuit| circuit.circuit_type != "circom");
         let row = |it: &CircuitDocument| {
             let origin = it.key_origin.as_deref().unwrap_or("no key yet");
             let cells: [&str; 5] =
@@ -463,7 +469,7 @@ fn list_circuits(service: &ServiceArgs) -> Result<Verdict, Failure> {
             row
         };
         let rows: Vec<Vec<String>> = circuits.iter().map(row).collect();
-        let header = ["CIRCUIT", "TYPE", "CURVE", "KEY", "VERIFYING KEY", "PROBLEM"];
+        let header = ["CIRCUIT", "TYPE", "CURVE", "KEY ORIGIN", "VERIFYING KEY", "PROBLEM"];
         table(&header[..rows.iter().map(Vec::len).fold(5, usize::max)], &rows)
     })?;
     Ok(Verdict::Done)

@@ -50,6 +50,12 @@ pub struct Client {
     authorization: Option<HeaderValue>,
 }
 
+/// A response. Only its body has the members of objects in the server's order.
+pub(super) struct Page {
+    pub(super) json: Value,
+    pub(super) body: Bytes,
+}
+
 /// How an upload has ended.
 pub(super) enum Uploaded {
     Sent(Result<Value, CallError>),
@@ -210,7 +216,14 @@ impl Client {
         path_and_query: &str,
         limit: Duration,
     ) -> Result<Value, CallError> {
-        self.call(Request::get(self.url(path_and_query)), Bytes::new(), limit)
+        Ok(self.get_page(path_and_query, limit)?.json)
+    }
+
+    /// Like [`Self::get_within`], for a response in which the order of members matters.
+    pub(super) fn get_page(&self, path: &str, limit: Duration) -> Result<Page, CallError> {
+        let request = self.finish(Request::get(self.url(path)), Bytes::new())?;
+        let response = self.wait(self.http.exchange(request, limit))?;
+        Ok(Page { json: self.json_body(&response)?, body: response.into_body() })
     }
 
     /// Like [`Self::get_within`], for a response that is not printed as JSON.

@@ -18,6 +18,8 @@ pub struct ClusterArgs {
 enum ClusterCommand {
     /// Plan a cluster or change its plan, and write a bundle for each host's `zkpnet install`
     Init(super::setup::InitArgs),
+    /// Replace the certificates, the CA, the token or the data key while the cluster runs
+    Rotate(super::setup::RotateArgs),
     /// Start and stop a cluster on this machine, for development
     Local(super::local_cluster::LocalArgs),
     /// Show all members and what is wrong; exits with 1 and the reasons if a member is not well
@@ -31,7 +33,7 @@ enum ClusterCommand {
     /// Show which members lack keys, circuit files or large inputs; exits with 1 if one does, or
     /// does not answer
     Files(cluster_files::FilesArgs),
-    /// Show the workers, how many tasks they hold, and which are paused after failures
+    /// The same as `zkpnet worker list`
     Workers(WorkersArgs),
     /// Transfer leadership to another voter, by default to the most up-to-date one
     TransferLeader(TransferArgs),
@@ -116,6 +118,7 @@ pub(super) struct WorkersArgs {
 pub(super) fn run(args: ClusterArgs) -> Result<Verdict, Failure> {
     match args.command {
         ClusterCommand::Init(args) => super::setup::init(&args),
+        ClusterCommand::Rotate(args) => super::setup::rotate(&args),
         ClusterCommand::Local(args) => super::local_cluster::run(args),
         ClusterCommand::Status(args) => status(&args),
         ClusterCommand::Wait(args) => wait(&args),

@@ -48,7 +48,7 @@ fn local_service(usual: &str) -> (Option<OwnNode>, String) {
 pub(super) const ARGUMENT: &str = "context";
 
 /// Environment variable with the context of the client commands.
-pub(super) const CONTEXT_VARIABLE: &str = "ZKPNET_CONTEXT";
+const CONTEXT_VARIABLE: &str = "ZKPNET_CONTEXT";
 /// The variable of the setting `cluster.token_file`.
 const TOKEN_VARIABLE: &str = "ZKPNET_CLUSTER__TOKEN_FILE";
 

@@ -1,7 +1,7 @@
 //! `zkpnet circuit export` and `zkpnet proof export`: write what a service has to a folder.
 
-use super::client::{CallError, EXCHANGE_TIMEOUT, circuit_path, percent_encode};
-use super::submission::whole_id;
+use super::client::{CallError, EXCHANGE_TIMEOUT, circuit_path};
+use super::submission::{task_path, whole_id};
 use super::transfer::download;
 use super::{Failure, ServiceArgs, Verdict, print_line, print_warning, printable};
 use anyhow::{Context as _, anyhow};
@@ -79,11 +79,11 @@ pub(super) fn export_files(args: &ExportFilesArgs) -> Result<Verdict, Failure> {
     for kind in ["r1cs", "sym", "wasm", "zkey"].into_iter().take(if args.key { 4 } else { 3 }) {
         let path = args.to.join(format!("{}.{kind}", args.circuit.replace(':', "-")));
         let url = format!("{}/files/{kind}", circuit_path(&args.circuit));
-        match download(&client, &url, &path) {
+        match download(&client, &url, path) {
             // Not every circuit has every file.
             Err(Failure::Call(CallError::Problem { status: 404, .. })) => {}
             outcome => {
-                let mut draft = outcome?;
+                let (path, mut draft) = outcome?;
                 args.overwrite.check(&path, || draft.difference()).map_err(Failure::Usage)?;
                 drafts.push((path, draft));
             }
@@ -136,41 +136,59 @@ impl Program {
 }
 
 pub(super) fn export_proof(args: &ExportArgs) -> Result<Verdict, Failure> {
-    let (format, files) = args.format.format_and_files();
+    let ExportArgs { overwrite, dev_key, .. } = *args;
     let task = whole_id(&args.service, &args.task)?;
-    let dev_key = if args.dev_key { "&dev_key=true" } else { "" };
-    let path = format!("/api/v1/tasks/{}/proof?format={format}{dev_key}", percent_encode(&task));
-    let export: ExportResponse = args.service.client()?.read(&path, EXCHANGE_TIMEOUT)?;
-    let [proof, signals] = args.format.values(export.exported);
-    let values = [proof, signals, export.verifying_key];
-    let paths = write_proof(args, files, values).map_err(Failure::Usage)?;
-    print_line(&paths.map(|path| path.display().to_string()).join("\n"))?;
-    for warning in &export.warnings {
-        print_warning(&printable(warning));
-    }
+    let destination = Destination { folder: &args.to, overwrite, dev_key };
+    print_line(&destination.export(&args.service, &task, args.format)?)?;
     Ok(Verdict::Done)
 }
 
-/// Each export replaces the last proof. A key that is already there is one that the user trusts.
-fn write_proof(
-    args: &ExportArgs,
-    files: [&str; 3],
-    values: [Value; 3],
-) -> anyhow::Result<[PathBuf; 3]> {
-    let contents = files.into_iter().zip(values).map(|(file, value)| content_of(file, value));
-    let contents: Vec<Vec<u8>> = contents.collect::<anyhow::Result<_>>()?;
-    create_folder(&args.to)?;
-    let paths = files.map(|file| args.to.join(file));
-    let places = paths.each_ref().map(PathBuf::as_path);
-    check_places(&places, "json", &[])?;
-    let mut has_key = false;
-    args.overwrite.check(places[2], || {
-        has_key = has_same_key(places[2], &contents[2])?;
-        Ok((!has_key).then_some(OTHER_CONTENTS))
-    })?;
-    let new: Vec<_> = places.into_iter().zip(contents.iter().map(Vec::as_slice)).collect();
-    write_files(&new[..if has_key { 2 } else { 3 }], Readers::Anyone)?;
-    Ok(paths)
+/// Where the files of a proof go, and what the user allows there.
+pub(super) struct Destination<'a> {
+    pub(super) folder: &'a Path,
+    pub(super) overwrite: Overwrite,
+    pub(super) dev_key: bool,
+}
+
+impl Destination<'_> {
+    /// Writes a task's proof, its public signals and its key. Returns their paths, one on a line.
+    pub(super) fn export(
+        &self,
+        service: &ServiceArgs,
+        task: &str,
+        program: Program,
+    ) -> Result<String, Failure> {
+        let (format, files) = program.format_and_files();
+        let dev_key = if self.dev_key { "&dev_key=true" } else { "" };
+        let path = format!("{}/proof?format={format}{dev_key}", task_path(task));
+        let export: ExportResponse = service.client()?.read(&path, EXCHANGE_TIMEOUT)?;
+        let [proof, signals] = program.values(export.exported);
+        let values = [proof, signals, export.verifying_key];
+        let paths = self.write(files, values).map_err(Failure::Usage)?;
+        for warning in &export.warnings {
+            print_warning(&printable(warning));
+        }
+        Ok(paths.map(|path| path.display().to_string()).join("\n"))
+    }
+
+    /// Each export replaces the last proof. A key that is already there is one that the user
+    /// trusts.
+    fn write(&self, files: [&str; 3], values: [Value; 3]) -> anyhow::Result<[PathBuf; 3]> {
+        let contents = files.into_iter().zip(values).map(|(file, value)| content_of(file, value));
+        let contents: Vec<Vec<u8>> = contents.collect::<anyhow::Result<_>>()?;
+        create_folder(self.folder)?;
+        let paths = files.map(|file| self.folder.join(file));
+        let places = paths.each_ref().map(PathBuf::as_path);
+        check_places(&places, "json", &[])?;
+        let mut has_key = false;
+        self.overwrite.check(places[2], || {
+            has_key = has_same_key(places[2], &contents[2])?;
+            Ok((!has_key).then_some(OTHER_CONTENTS))
+        })?;
+        let new: Vec<_> = places.into_iter().zip(contents.iter().map(Vec::as_slice)).collect();
+        write_files(&new[..if has_key { 2 } else { 3 }], Readers::Anyone)?;
+        Ok(paths)
+    }
 }
 
 fn content_of(file: &str, value: Value) -> anyhow::Result<Vec<u8>> {
@@ -192,6 +210,6 @@ fn has_same_key(path: &Path, new: &[u8]) -> anyhow::Result<bool> {
         || points.is_ok_and(|old| read_verification_key(new).is_ok_and(|new| new == old)))
 }
 
-fn create_folder(folder: &Path) -> anyhow::Result<()> {
+pub(super) fn create_folder(folder: &Path) -> anyhow::Result<()> {
     std::fs::create_dir_all(folder).with_context(|| format!("cannot create {}", folder.display()))
 }

@@ -102,7 +102,7 @@ pub(super) fn count(args: &CountArgs) -> Result<Verdict, Failure> {
             Ok((ended < counts.total).then(|| format!("{ended} of {} have ended", counts.total)))
         },
     };
-    let response = poll(&args.service, &awaited, args.wait.unwrap_or_default(), false)?;
+    let response = poll(&args.service, &awaited, args.wait.unwrap_or_default(), false)?.json;
     args.service.printer().show(&response, describe)?;
     let counts: JobCountsResponse = decode(&response)?;
     if let Some(time) = &counts.incomplete_before {

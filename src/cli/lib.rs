@@ -106,13 +106,13 @@ pub const API_KEY_VARIABLE: &str = "ZKPNET_API_KEY";
     version,
     long_version = version::long(),
     propagate_version = true,
-    about = "Makes zero-knowledge proofs: Groth16 on BLS12-381 and BN254, with tasks replicated through Raft",
+    about = "Makes Groth16 proofs of circom circuits on BN254 and BLS12-381, as a command or as a service",
     grouped_help(),
     after_help = "Examples:
   zkpnet groth16 fullprove input.json age.wasm age.zkey proof.json public.json
   zkpnet dev                                           run the service on this machine
   zkpnet circuit add --name age --wasm age.wasm --zkey age.zkey
-  zkpnet task prove age inputs.json --wait 30s         make a proof, and wait for it
+  zkpnet task prove age input.json --to proof          make a proof, and write its files
   zkpnet doctor                                        find out what is wrong
 
 Exit codes: 0 done, 1 the answer is no, 2 wrong usage, files or configuration, 3 no answer (yet)"
@@ -131,7 +131,7 @@ pub struct Cli {
 pub enum Command {
     /// Run the whole service in this process, for development
     Dev(DevArgs),
-    /// Run the whole service, prove two example tasks, check the proofs, and exit
+    /// Run the whole service, prove two example circuits, check the proofs, and exit
     Demo(DemoArgs),
     /// Run a coordinator: a member of the cluster, with the scheduler and the port for workers
     Coordinator(CoordinatorArgs),

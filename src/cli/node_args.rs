@@ -1,9 +1,7 @@
 //! The arguments of the commands that start a node, and their conversion to a configuration.
 //! `zkpnet config check` loads a configuration in the same way.
 
-use super::context::CONTEXT_VARIABLE;
-use super::{API_KEY_VARIABLE, CA_VARIABLE, SERVER_VARIABLE, WorkersCommand};
-use std::ffi::OsString;
+use super::WorkersCommand;
 use std::path::PathBuf;
 use zkpnet_config::{
     ConfigErrors, FlagOverride, LoadRequest, Loaded, Role, check_files, check_links, load,
@@ -29,26 +27,7 @@ impl LoadArgs {
                 Some(FlagOverride { key, value: (*value)?.to_owned(), flag })
             })
             .collect();
-        let mut request = LoadRequest::from_process_env(role, self.config.clone(), flags);
-        // These variables are for client commands and libraries, not for a node. They are often
-        // exported in the shell that starts a node.
-        for name in [
-            SERVER_VARIABLE,
-            CONTEXT_VARIABLE,
-            API_KEY_VARIABLE,
-            CA_VARIABLE,
-            zkpnet_prover::environment::ALLOW_TEST_KEY,
-            zkpnet_prover::environment::ALLOW_BN254_PARTS,
-            zkpnet_prover::environment::STRICT_INPUTS,
-            zkpnet_prover::environment::MERGE_EQUAL_VALUES,
-            zkpnet_prover::environment::KEY_CACHE_MIB,
-            zkpnet_prover::environment::GENERATOR_CACHE,
-            zkpnet_prover::environment::NO_CACHE,
-            zkpnet_prover::environment::NO_COMPILE,
-        ] {
-            request.env.remove(&OsString::from(name));
-        }
-        request
+        LoadRequest::from_process_env(role, self.config.clone(), flags)
     }
 }
 

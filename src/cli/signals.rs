@@ -15,12 +15,11 @@ pub(super) fn lines(signals: &[(String, String)]) -> Vec<String> {
     signals.iter().map(|(name, value)| format!("  {:width$}  {value}", printable(name))).collect()
 }
 
-/// The names and decimal values of a task's public signals, sorted by name.
-pub(super) fn from_task(task: &TaskDocument) -> Vec<(String, String)> {
-    let read = |(name, hex): (&String, &String)| Some((name.clone(), decimal(&hex.parse().ok()?)));
-    let mut signals: Vec<_> = task.public_inputs.iter().filter_map(read).collect();
-    signals.sort_by_cached_key(|(name, _)| sort_key(name));
-    signals
+/// The names and decimal values of the public signals in a task's JSON, in the verifier's order.
+pub(super) fn from_task(body: &[u8]) -> Vec<(String, String)> {
+    let task: TaskDocument = serde_json::from_slice(body).unwrap_or_default();
+    let read = |(name, hex): (String, String)| Some((name, decimal(&hex.parse().ok()?)));
+    task.public_inputs.into_iter().filter_map(read).collect()
 }
 
 /// Sorts `bit[2]` before `bit[10]`: of two numbers, the shorter one is smaller.
@@ -33,13 +32,10 @@ pub(super) fn sort_key(name: &str) -> Vec<(usize, Vec<u8>)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::client::decode;
-    use serde_json::json;
 
     #[test]
-    fn signals_are_decimal_and_arrays_keep_their_order() {
-        let named = json!({"years": "0x12", "bit[10]": "0x1", "bit[2]": "0x0"});
-        let shown = lines(&from_task(&decode(&json!({"public_inputs": named})).unwrap()));
-        assert_eq!(shown, ["  bit[2]   0", "  bit[10]  1", "  years    18"]);
+    fn signals_are_decimal_and_keep_their_order() {
+        let task = br#"{"public_inputs": {"zeta": "0x12", "bit[10]": "0x1", "alpha": "0x0"}}"#;
+        assert_eq!(lines(&from_task(task)), ["  zeta     18", "  bit[10]  1", "  alpha    0"]);
     }
 }

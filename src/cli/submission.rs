@@ -5,7 +5,7 @@ mod short_id;
 pub(super) use short_id::whole_id;
 
 use super::client::{
-    CallError, Client, EXCHANGE_TIMEOUT, Uploaded, decode, encode, percent_encode,
+    CallError, Client, EXCHANGE_TIMEOUT, Page, Uploaded, decode, encode, percent_encode,
 };
 use super::leader::RESPONSE_LIMIT;
 use super::output::cell;
@@ -93,7 +93,7 @@ pub(super) fn wait_for(
     id: &str,
     wait: Duration,
     has_answered: bool,
-) -> Result<Value, Failure> {
+) -> Result<Page, Failure> {
     let awaited = Awaited {
         activity: "waiting for the task",
         path: task_path(id),
@@ -120,7 +120,7 @@ pub(super) fn poll(
     awaited: &Awaited,
     wait: Duration,
     mut has_answered: bool,
-) -> Result<Value, Failure> {
+) -> Result<Page, Failure> {
     let began = Instant::now();
     let waiting = Waiting::new(awaited.activity);
     let mark = if awaited.path.contains('?') { '&' } else { '?' };
@@ -130,13 +130,13 @@ pub(super) fn poll(
         let (asked, step) = (Instant::now(), left().min(step_max) * u32::from(has_answered));
         let path = format!("{}{mark}wait={}ms", awaited.path, step.as_millis());
         let limit = (step + EXCHANGE_TIMEOUT).min(left() + RESPONSE_LIMIT);
-        let mut read = service.client()?.get_within(&path, limit);
+        let mut read = service.client()?.get_page(&path, limit);
         if matches!(read, Err(CallError::Problem { status: 401, .. })) && has_answered {
             // The token's file may have changed during the request.
-            read = service.client()?.get_within(&awaited.path, RESPONSE_LIMIT);
+            read = service.client()?.get_page(&awaited.path, RESPONSE_LIMIT);
         }
         match read {
-            Ok(page) => match (awaited.progress)(&page)? {
+            Ok(page) => match (awaited.progress)(&page.json)? {
                 Some(progress) if !left().is_zero() => waiting.say(progress),
                 _ => return Ok(page),
             },

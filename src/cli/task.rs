@@ -1,8 +1,8 @@
 //! `zkpnet task`: submit, prove, get, cancel, retry. `list` has list, and `follow` has watch and
 //! explain. `jobs` has the commands that select tasks by label.
 
-use super::client::circuit_path;
-use super::client::decode;
+use super::client::{EXCHANGE_TIMEOUT, Page, circuit_path, decode};
+use super::export::{Destination, Program, create_folder};
 use super::follow::{self, ExplainArgs, WatchArgs};
 use super::jobs::{self, ChangeArgs, CountArgs, ResultsArgs};
 use super::leaves::{parse_leaf, read_leaves};
@@ -10,7 +10,9 @@ use super::list::{self, ListArgs, label};
 use super::output::printable_lines;
 use super::submission::{note_if_interrupted, submit_json, task_path, wait_for, whole_id};
 use super::witness::WitnessFile;
-use super::{Failure, ServiceArgs, Verdict, duration, print_note, printable, signals};
+use super::{
+    Failure, Format, ServiceArgs, Verdict, duration, print_line, print_note, printable, signals,
+};
 use anyhow::bail;
 use serde_json::{Map, Value, json};
 use std::path::PathBuf;
@@ -19,10 +21,13 @@ use zkpnet_api::json::RawJson;
 use zkpnet_api::{
     CommonOptions, PriorityName, ProveRequest, StepsDocument, TaskDocument, TimingsDocument,
 };
+use zkpnet_offline::draft::Overwrite;
 use zkpnet_offline::typed_file::{is_witness, read_inputs, read_json};
 
 /// Maximum size of inputs that are read into memory.
 const FILE_BYTES_MAX: u64 = 768 << 20;
+/// How long `--to` waits without `--wait`.
+const WAIT_FOR_FILES: Duration = Duration::from_mins(10);
 
 /// Arguments of `zkpnet task`.
 #[derive(Debug, clap::Args)]
@@ -36,7 +41,7 @@ enum TaskCommand {
     /// Submit a task for a built-in circuit
     Submit(SubmitArgs),
     /// Prove with a circuit, by its name
-    #[command(after_help = "Example:\n  zkpnet task prove age-check inputs.json --wait 30s")]
+    #[command(after_help = "Example:\n  zkpnet task prove age-check input.json --to proof")]
     Prove(ProveArgs),
     /// Show a task
     Get(GetArgs),
@@ -159,6 +164,7 @@ impl OptionArgs {
 
 /// Arguments of `zkpnet task prove`.
 #[derive(Debug, clap::Args)]
+#[command(mut_arg("force", |force| force.requires("to")))]
 struct ProveArgs {
     /// The circuit's name
     circuit: String,
@@ -176,6 +182,12 @@ struct ProveArgs {
     /// Wait for the proof for at most this long, such as 30s, and show the task
     #[arg(long, value_parser = duration, value_name = "TIME")]
     wait: Option<Duration>,
+    /// Write proof.json, public.json and verification_key.json there; waits for at most 10m unless
+    /// --wait is given
+    #[arg(long, value_name = "FOLDER")]
+    to: Option<PathBuf>,
+    #[command(flatten)]
+    overwrite: Overwrite,
     #[command(flatten)]
     service: ServiceArgs,
 }
@@ -264,6 +276,40 @@ fn show_briefly(response: &Value, service: &ServiceArgs) -> Result<Verdict, Fail
 }
 
 fn prove(args: &ProveArgs) -> Result<Verdict, Failure> {
+    let Some(folder) = &args.to else {
+        return show_new(&submit_inputs(args)?, args.wait, &args.service);
+    };
+    // A wrong folder must not cost a proof.
+    create_folder(folder).map_err(Failure::Usage)?;
+    let response = submit_inputs(args)?;
+    let id = decode::<TaskDocument>(&response)?.task_id;
+    let name_remedy = || {
+        let id = printable(&id);
+        print_note(&format!(
+            "no files are written: `zkpnet proof export {id} --to FOLDER` does it"
+        ));
+    };
+    let verdict = match show_new(&response, args.wait.or(Some(WAIT_FOR_FILES)), &args.service) {
+        // A closed output must not cost the files. The export fails if there is no proof.
+        Err(Failure::Output(_)) => Verdict::Done,
+        shown => shown?,
+    };
+    match verdict {
+        Verdict::Done => {
+            let destination = Destination { folder, overwrite: args.overwrite, dev_key: false };
+            let paths = destination.export(&args.service, &id, Program::Snarkjs);
+            let paths = paths.inspect_err(|_| name_remedy())?;
+            if args.service.output == Format::Text {
+                print_line(&paths)?;
+            }
+        }
+        Verdict::NoAnswer => name_remedy(),
+        Verdict::No => {}
+    }
+    Ok(verdict)
+}
+
+fn submit_inputs(args: &ProveArgs) -> Result<Value, Failure> {
     if let Some(witness) = WitnessFile::open(&args.inputs) {
         return prove_witness(args, witness);
     }
@@ -275,16 +321,14 @@ fn prove(args: &ProveArgs) -> Result<Verdict, Failure> {
     prove_json(args, Some(RawJson(inputs)))
 }
 
-fn prove_witness(args: &ProveArgs, mut witness: WitnessFile) -> Result<Verdict, Failure> {
+fn prove_witness(args: &ProveArgs, mut witness: WitnessFile) -> Result<Value, Failure> {
     let path = format!("{}/prove", circuit_path(&args.circuit));
     let mut parameters = args.options.parameters();
     parameters.extend(args.keep_inputs.map(|keeps| ("keep_inputs".to_owned(), keeps.to_string())));
-    let response =
-        witness.submit(&args.service, &path, &parameters, args.idempotency_key.as_deref())?;
-    show_new(&response, args.wait, &args.service)
+    witness.submit(&args.service, &path, &parameters, args.idempotency_key.as_deref())
 }
 
-fn prove_json(args: &ProveArgs, inputs: Option<RawJson>) -> Result<Verdict, Failure> {
+fn prove_json(args: &ProveArgs, inputs: Option<RawJson>) -> Result<Value, Failure> {
     let CommonOptions { deadline_seconds, max_attempts, summary, meta, verifying_key, .. } =
         args.options.options();
     let priority = args.options.priority.clone();
@@ -306,7 +350,7 @@ fn prove_json(args: &ProveArgs, inputs: Option<RawJson>) -> Result<Verdict, Fail
         // `zeroize` wipes spare capacity at once, but elements one by one.
         inputs.clear();
     }
-    show_new(&response, args.wait, &args.service)
+    Ok(response)
 }
 
 /// The tree is passed on untyped, so that the service names what is wrong with the user's file.
@@ -354,14 +398,15 @@ fn get(args: &GetArgs) -> Result<Verdict, Failure> {
     let id = whole_id(&args.service, &args.id)?;
     let task = match args.wait {
         Some(wait) => wait_for(&args.service, &id, wait, false)?,
-        None => args.service.client()?.get(&task_path(&id), Duration::ZERO)?,
+        None => args.service.client()?.get_page(&task_path(&id), EXCHANGE_TIMEOUT)?,
     };
     show(&task, args.wait.is_some(), &args.service)
 }
 
-fn show(task: &Value, has_waited: bool, service: &ServiceArgs) -> Result<Verdict, Failure> {
-    service.printer().show_with_ages(task, describe)?;
-    Ok(match decode::<TaskDocument>(task)?.status.0.as_str() {
+fn show(page: &Page, has_waited: bool, service: &ServiceArgs) -> Result<Verdict, Failure> {
+    let text = |task| describe(task, signals::from_task(&page.body));
+    service.printer().show_with_ages(&page.json, text)?;
+    Ok(match decode::<TaskDocument>(&page.json)?.status.0.as_str() {
         "failed" | "cancelled" => Verdict::No,
         "completed" => Verdict::Done,
         _ if has_waited => Verdict::NoAnswer,
@@ -377,8 +422,7 @@ fn describe_steps(steps: StepsDocument) -> String {
     )
 }
 
-fn describe(task: TaskDocument) -> String {
-    let mut signals = signals::from_task(&task);
+fn describe(task: TaskDocument, mut signals: Vec<(String, String)>) -> String {
     let timings = task.timings_ms.map(|TimingsDocument { queued, proving, verifying }| {
         format!("queued {queued}, proving {proving}, verifying {verifying}")
     });

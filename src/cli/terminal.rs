@@ -109,16 +109,24 @@ pub(super) struct Consent {
 impl Consent {
     /// Asks the user, unless there is no terminal or the answer was given in advance.
     pub(super) fn is_given(self, question: impl FnOnce() -> String) -> io::Result<bool> {
-        let (input, output) = (io::stdin(), io::stderr());
-        if self.yes || !input.is_terminal() || !output.is_terminal() {
+        if self.yes || !has_terminal() {
             return Ok(true);
         }
-        let is_given = ask(&mut input.lock(), &mut output.lock(), &question())?;
+        let is_given = is_confirmed(&question())?;
         if !is_given {
             print_note("nothing was changed");
         }
         Ok(is_given)
     }
+}
+
+/// Asks the user. Without a terminal, the answer is no.
+pub(super) fn is_confirmed(question: &str) -> io::Result<bool> {
+    Ok(has_terminal() && ask(&mut io::stdin().lock(), &mut io::stderr().lock(), question)?)
+}
+
+fn has_terminal() -> bool {
+    io::stdin().is_terminal() && io::stderr().is_terminal()
 }
 
 /// The longest answer that is read, in bytes.

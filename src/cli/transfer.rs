@@ -9,13 +9,14 @@ use hyper::Method;
 use sha2::{Digest as _, Sha256};
 use std::fs::File;
 use std::io::{Read as _, Seek as _, SeekFrom, Write as _};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 use zkpnet_api::{AddCircuitRequest, UploadResponse};
 use zkpnet_offline::draft::{Draft, Readers};
 use zkpnet_offline::output_file::check_places;
 use zkpnet_offline::waiting::Waiting;
+use zkpnet_proof::circom::is_graph;
 use zkpnet_store::DOWNLOAD_BYTES_MAX;
 
 /// The bytes of a file in one request. Services accept bodies of 10 MiB by default.
@@ -243,14 +244,23 @@ impl std::io::Write for HashWriter<'_> {
     }
 }
 
-/// Downloads a file in pieces, and checks its digest. `path` does not change until it is published.
-pub(super) fn download(client: &Client, url: &str, path: &Path) -> Result<Draft, Failure> {
-    let kind = path.extension().unwrap_or_default().to_string_lossy();
-    check_places(&[path], &kind, &[]).map_err(Failure::Usage)?;
-    let usage = |error| file_failure("write", path, error);
+/// Downloads a file in pieces, and checks its digest. Returns its path, which does not change until
+/// the draft is published. A witness graph gets the extension `graph`, because other programs take
+/// a `.wasm` for WebAssembly.
+pub(super) fn download(
+    client: &Client,
+    url: &str,
+    mut path: PathBuf,
+) -> Result<(PathBuf, Draft), Failure> {
     let read = |offset: usize| client.get_bytes(&format!("{url}?offset={offset}"));
     let (mut piece, expected) = read(0)?;
-    let mut draft = Draft::new(path, Readers::Anyone).map_err(usage)?;
+    if is_graph(&piece) {
+        path.set_extension("graph");
+    }
+    let kind = path.extension().unwrap_or_default().to_string_lossy();
+    check_places(&[&path], &kind, &[]).map_err(Failure::Usage)?;
+    let usage = |error| file_failure("write", &path, error);
+    let mut draft = Draft::new(&path, Readers::Anyone).map_err(usage)?;
     let mut progress = Progress::new(&format!("writing {}", path.display()), NOTE_EVERY);
     let (mut offset, mut hash) = (0, Sha256::new());
     loop {
@@ -270,6 +280,6 @@ pub(super) fn download(client: &Client, url: &str, path: &Path) -> Result<Draft,
             "{url} has the SHA-256 digest {found}, not {expected}; it was damaged on its way, or \
              the circuit was replaced meanwhile"
         )))),
-        None => Ok(draft),
+        None => Ok((path, draft)),
     }
 }

@@ -304,7 +304,8 @@ section! {
 section! {
     /// The prover's threads and memory.
     ProverConfig = "prover"
-    /// Proofs made at the same time. They share all threads. If not set: `threads`.
+    /// Proofs made at the same time. One proof uses all threads, and several share them. If not
+    /// set: `threads`.
     slots: Option<u32> = Unset, Between("1", "1024"), Roles::PROVING;
     /// Threads for all proofs together. If not set: one per core.
     threads: Option<u32> = Unset, Between("1", "1024"), Roles::PROVING;

@@ -41,7 +41,8 @@ def proofs_are_checked_in_the_forms_that_people_have():
         assert verify_proof(other["key"], public, other["proof"])
     assert verify_proof(KEY, PUBLIC, FILES[2].read_bytes() + bytes(9))
 
-    for signals, proof in [(PUBLIC, "0x12"), ({"years": "18"}, PROOF), ([1.0, 2, 3], PROOF)]:
+    assert verify_proof(KEY, [PUBLIC[0], 20261217.0, "0x12"], PROOF)
+    for signals, proof in [(PUBLIC, "0x12"), ({"years": "18"}, PROOF), ([2.0**53, 2, 3], PROOF)]:
         with pytest.raises(TypeError, match="must be"):
             verify_proof(KEY, signals, proof)
     own = json.loads((FIXTURES / "typed/age-key.json").read_text())

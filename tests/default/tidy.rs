@@ -375,16 +375,16 @@ fn read_page(page: &Path) -> (Vec<String>, Vec<String>) {
     (anchors, links.filter(|link| !link.contains("://")).collect())
 }
 
-/// `scripts/book.sh` makes a book of the pages in `docs/SUMMARY.md`.
+/// `scripts/book.sh` makes a book of the pages in `docs/README.md`.
 #[test]
 fn every_document_is_in_the_book_and_its_links_work() {
     let docs = root().join("docs").canonicalize().unwrap();
-    let summary = docs.join("SUMMARY.md");
+    let summary = docs.join("README.md");
     let find = |from: &Path, path: &str| from.parent().unwrap().join(path).canonicalize();
-    let listed = read_page(&summary).1;
+    let listed = [vec!["README.md".to_owned()], read_page(&summary).1].concat();
     let book: Vec<PathBuf> = listed.iter().map(|path| find(&summary, path).unwrap()).collect();
     for page in files_with(&docs, "md") {
-        assert!(page == summary || book.contains(&page), "{} lacks {page:?}", summary.display());
+        assert!(book.contains(&page), "{} lacks {page:?}", summary.display());
     }
     let works = |page: &PathBuf, link: &str| {
         let (path, anchor) = link.split_once('#').unwrap_or((link, ""));

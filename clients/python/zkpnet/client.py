@@ -429,7 +429,7 @@ class AsyncClient:
         their inputs. Without files, only these change.
         """
         files = {"wasm": wasm, "zkey": zkey, "r1cs": r1cs, "sym": sym, "ptau": ptau}
-        # The release d6365a7f refuses `dev_key`, even if it is false.
+        # A server that is not upgraded refuses `dev_key`, even if it is false.
         options = {
             "replace": replace or None,
             "allow_test_key": allow_test_key or None,

@@ -17,17 +17,13 @@ Point = tuple[Fp2, Fp2]
 
 
 def number(text: object, modulus: int) -> int:
-    """Reads a number. Each has only one valid form, so that texts can be compared."""
-    if not isinstance(text, str) or str(int(text)) != text or not 0 <= int(text) < modulus:
-        raise ValueError("not a decimal number below the modulus, as text")
-    return int(text)
-
-
-def coordinate(text: object, modulus: int) -> int:
-    """Reads a number of a point. Unlike a signal, it may have hex digits or leading zeros."""
+    """Reads decimal digits, or hex digits after `0x`."""
     if isinstance(text, str) and re.fullmatch("0x[0-9a-fA-F]+|[0-9]+", text):
-        text = str(int(text, 16 if "x" in text else 10))
-    return number(text, modulus)
+        # Python converts only 4,300 decimal digits, and counts the leading zeros.
+        value = int(text, 16) if "x" in text else int(text.lstrip("0") or "0")
+        if value < modulus:
+            return value
+    raise ValueError("not a number below the modulus, as text")
 
 
 class Curve(NamedTuple):
@@ -61,7 +57,7 @@ class Curve(NamedTuple):
         pairs = [*([it, "0"] if b == self.b else it for it in coordinates), ["1", "0"]][:3]
         if not all(isinstance(it, list) and len(it) == 2 for it in pairs):
             raise ValueError("a coordinate in G2 is not a pair")
-        x, y, z = ((coordinate(c0, self.p), coordinate(c1, self.p)) for c0, c1 in pairs)
+        x, y, z = ((number(c0, self.p), number(c1, self.p)) for c0, c1 in pairs)
         # The point at infinity becomes (0, 0), which is on no curve.
         inverse = self.inverse(z) or (0, 0)
         square = self.times(inverse, inverse)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import os
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from .files import read_text
@@ -53,10 +53,12 @@ def snarkjs_key(given: object) -> Mapping[str, Any]:
 
 def snarkjs_signals(given: object) -> list[str]:
     """Reads `public.json`. rapidsnark writes `null` for a circuit without public signals."""
-    signals = _parsed(given)
+    signals = _parsed(given, _exact_digits)
     if signals is None:
         return []
     texts = _as_text(signals)
+    if isinstance(texts, list):
+        texts = [str(int(signal)) if _is_exact_float(signal) else signal for signal in texts]
     if not isinstance(texts, list) or not all(isinstance(it, str) for it in texts):
         raise TypeError("the public signals must be a list of integers or decimal strings")
     return texts
@@ -79,11 +81,27 @@ def _curve(given: object) -> str:
     return _CURVE_NAMES.get(name, name)
 
 
-def _parsed(value: object) -> object:
+def _is_exact_float(value: object) -> bool:
+    """From 2^53 on, a float may have been rounded."""
+    return isinstance(value, float) and value.is_integer() and abs(value) < 2**53
+
+
+def _exact_digits(number: str) -> str:
+    """The digits of a JSON number such as `18.0` or `180e-1`. Other numbers stay as they are."""
+    mantissa, _, exponent = number.lower().partition("e")
+    whole, _, fraction = mantissa.partition(".")
+    significant = (whole + fraction).rstrip("0")
+    if significant in ("", "-"):
+        return "0"
+    zeros = float(exponent or 0) + len(whole) - len(significant)
+    return significant + "0" * int(zeros) if 0 <= zeros < 256 else number
+
+
+def _parsed(value: object, parse_float: Callable[[str], object] = float) -> object:
     if not isinstance(value, os.PathLike | bytes):
         return value
     # Some builds of rapidsnark write their whole buffer.
-    return json.loads(read_text(value).rstrip("\0\r\n"))
+    return json.loads(read_text(value).rstrip("\0\r\n"), parse_float=parse_float)
 
 
 def _as_text(value: object, depth: int = 3) -> object:

@@ -14,7 +14,6 @@ from .curves import BN254 as BN254
 from .curves import Curve as Curve
 from .curves import Fp2 as Fp2
 from .curves import Point as Point
-from .curves import coordinate as coordinate
 from .curves import number as number
 from .forms import JsonFile, snarkjs_key, snarkjs_proof, snarkjs_signals
 from .keys import checked_key
@@ -25,7 +24,7 @@ _CURVES = {"bn128": BN254, "bls12381": BLS12_381}
 
 def verify_proof(
     verifying_key: Mapping[str, Any] | JsonFile,
-    public_signals: Sequence[str | int] | JsonFile | None,
+    public_signals: Sequence[str | int | float] | JsonFile | None,
     proof: Mapping[str, Any] | JsonFile,
     *,
     allow_test_key: bool = False,
@@ -36,8 +35,8 @@ def verify_proof(
     `Path` or as bytes. The key may also be the output of `zkpnet circuit verifying-key`. It must
     come from a source that you trust. A key that comes with the proof shows nothing.
 
-    Signals are integers, or decimal strings without leading zeros. Other strings make the proof
-    invalid, so that a nullifier has only one spelling.
+    Signals are integers, or strings of decimal digits or of `0x` and hex digits. One value has
+    several spellings, so compare signals such as nullifiers as integers.
 
     Raises TypeError if an argument has the wrong type, and ValueError if the key is wrong. That
     includes a key for which anyone can forge proofs, unless `allow_test_key` is true.

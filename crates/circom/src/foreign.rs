@@ -7,10 +7,12 @@ use crate::arkworks_head::is_arkworks_key;
 /// How many bytes are enough to recognise a file.
 const HEAD: u64 = 1024;
 
-const ARKWORKS_KEY: &str = "a proving key of arkworks (convert it with `zkpnet zkey convert`)";
+const ARKWORKS_KEY: &str = "a proving key of arkworks (convert it with `zkpnet zkey convert`, which \
+                            needs its points and its matrices in one file)";
 const OTHER_GRAPH: &str = "a witness graph of circom-witness-rs (use the circuit's .wasm, or build \
-                           a graph with circom-witnesscalc)";
-const BYTECODE: &str = "bytecode of circom-witnesscalc (use the circuit's .wasm, or build a graph with `build-circuit`)";
+                           a graph with circom-witnesscalc's `build-circuit --O1`)";
+const BYTECODE: &str = "bytecode of circom-witnesscalc (use the circuit's .wasm, or build a graph \
+                        with `build-circuit --O1`)";
 const PACKED: &str =
     "compressed or encrypted data (if it is a Brotli file, .br, unpack it with `brotli -d`)";
 

@@ -48,6 +48,15 @@ pub enum InputError {
         /// The most similar name, if there is one.
         closest: Option<String>,
     },
+    /// A part of a bus is unknown, and so are the names of the circuit's inputs.
+    #[error(
+        "the circuit has no input `{0}`; if `{0}` is a bus, write it with the names of its fields, \
+         or write the whole input as one flat list"
+    )]
+    UnknownInBus(String),
+    /// An array of buses begins with a list, and goes on with an object.
+    #[error("`{0}` has both lists and objects: write all buses of an array in the same form")]
+    MixedForms(String),
     /// The circuit computes this signal.
     #[error("`{0}` is an output, which the circuit computes; leave it out")]
     Output(String),
@@ -111,12 +120,14 @@ impl InputError {
             | Self::WrongLength { name, .. }
             | Self::TooLarge { name, .. }
             | Self::Output(name)
+            | Self::MixedForms(name)
             | Self::Twice(name)
             | Self::Rounded(name)
             | Self::NotAnInteger(name) => Some(name),
             Self::NotJson { .. }
             | Self::NotAnObject
             | Self::Unknown { .. }
+            | Self::UnknownInBus(_)
             | Self::Count { .. }
             | Self::TooManyNames
             | Self::PublicCount { .. } => None,
@@ -134,14 +145,6 @@ impl InputError {
         if schema.outputs.iter().any(|output| output.name == name || output.bus() == Some(name)) {
             return Self::Output(name.into());
         }
-        // An object in place of a number, as libraries for large numbers write them.
-        let is_object = |input: &&Signal| {
-            let rest = name.strip_prefix(&input.name);
-            rest.is_some_and(|rest| rest.starts_with(['.', '[']) && rest.contains('.'))
-        };
-        if let Some(input) = schema.inputs.iter().find(is_object) {
-            return Self::NotAnInteger(input.name.clone());
-        }
         let closest = (name.len() <= QUOTED).then(|| {
             let similar = |input: &&str| strsim::damerau_levenshtein(name, input);
             let inputs = schema.inputs.iter().filter(|input| !input.is_rest());
@@ -150,8 +153,13 @@ impl InputError {
             names.min_by_key(similar).filter(|input| similar(input) <= 1 + name.len() / 4)
         });
         let closest = closest.flatten().map(str::to_owned);
-        Self::Unknown { name: printable(name).chars().take(QUOTED).collect(), closest }
+        Self::Unknown { name: quoted(name), closest }
     }
+}
+
+/// The beginning of a name that the circuit does not have.
+pub(crate) fn quoted(name: &str) -> String {
+    printable(name).chars().take(QUOTED).collect()
 }
 
 /// A name from a client, for a message.
@@ -194,6 +202,7 @@ impl Inputs {
     /// - A negative number `-n` means the modulus minus `n`, and `true` and `false` mean 1 and 0.
     /// - Arrays can have any nesting. Only the number of their values matters.
     /// - Buses are objects or flat lists: `{"point": {"x": 1, "y": 2}}` or `{"point": [1, 2]}`.
+    ///   That also holds for a bus within a bus.
     ///
     /// The text belongs to the caller, who must wipe it.
     ///
@@ -311,6 +320,8 @@ mod tests {
             let object = format!(r#"{{"$serde_json::private::{name}": "7"}}"#);
             assert_eq!(salt(&object), Err(InputError::NotAnInteger("salt".into())));
         }
+        let in_array = parse(r#"{"birth": [1, {"type": "BigNumber", "hex": "0x2"}, 3]}"#);
+        assert_eq!(in_array, Err(InputError::NotAnInteger("birth[1]".into())));
         let modulus = LARGEST.replace("616", "617");
         let endless = "9".repeat(1000);
         for value in [&modulus, &format!("-{modulus}"), &endless, &format!("\"0x{endless}\"")] {

@@ -19,8 +19,10 @@ pub fn name_hash(name: &[u8]) -> u64 {
     extend_hash(0xcbf2_9ce4_8422_2325, name)
 }
 
-fn extend_hash(hash: u64, more: &[u8]) -> u64 {
-    more.iter().fold(hash, |hash, byte| (hash ^ u64::from(*byte)).wrapping_mul(0x100_0000_01b3))
+pub(crate) const HASH_PRIME: u64 = 0x100_0000_01b3;
+
+pub(crate) fn extend_hash(hash: u64, more: &[u8]) -> u64 {
+    more.iter().fold(hash, |hash, byte| (hash ^ u64::from(*byte)).wrapping_mul(HASH_PRIME))
 }
 
 /// A name with its values.
@@ -28,6 +30,8 @@ pub(crate) struct Entry<'a> {
     pub(crate) name: &'a str,
     pub(crate) hash: u64,
     pub(crate) count: usize,
+    /// The place of the first object among the values.
+    pub(crate) object: Option<usize>,
     tokens: Tokens<'a>,
 }
 
@@ -87,9 +91,14 @@ impl<F: FnMut(Entry<'_>) -> Result<(), InputError>> Walk<'_, F> {
     /// Reads a single value, or arrays of values with any nesting.
     fn list(&mut self, hash: u64) -> Result<(), InputError> {
         let (tokens, mut count, mut open) = (self.tokens.clone(), 0, 0usize);
+        let mut object = None;
         for token in self.tokens.by_ref() {
             match token {
-                "[" | "{" => open += 1,
+                "[" => open += 1,
+                "{" => {
+                    open += 1;
+                    object.get_or_insert(count);
+                }
                 "]" | "}" => open = open.saturating_sub(1),
                 _ => {}
             }
@@ -98,7 +107,7 @@ impl<F: FnMut(Entry<'_>) -> Result<(), InputError>> Walk<'_, F> {
                 break;
             }
         }
-        (self.each)(Entry { name: &self.name, hash, count, tokens })
+        (self.each)(Entry { name: &self.name, hash, count, object, tokens })
     }
 }
 

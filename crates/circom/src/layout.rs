@@ -46,8 +46,8 @@ impl InputLayout {
         self.outputs
     }
 
-    /// All public inputs in the order of their wires, little-endian. `schema` only improves the
-    /// messages.
+    /// All public inputs in the order of their wires, little-endian. `schema` improves the
+    /// messages, and names the fields of buses.
     ///
     /// # Errors
     /// Fails if the generator would refuse the form of the inputs. If the circuit has thousands of

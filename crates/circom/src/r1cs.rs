@@ -7,15 +7,15 @@ use std::collections::HashMap;
 use std::io::{self, Read, Seek, Write};
 
 use crate::sections::OTHER_CURVE;
-use crate::{AnyFile, Curve, FormatError, Sections, Writer};
+use crate::{AnyFile, Curve, FormatError, R1csCounts, Sections, Writer};
 
-const MAGIC: [u8; 4] = *b"r1cs";
-const VERSION: u32 = 1;
-const HEADER: u32 = 1;
+pub(crate) const MAGIC: [u8; 4] = *b"r1cs";
+pub(crate) const VERSION: u32 = 1;
+pub(crate) const HEADER: u32 = 1;
 const CONSTRAINTS: u32 = 2;
 const LABELS: u32 = 3;
 /// Custom gates, which Groth16 does not have.
-const GATES: [u32; 2] = [4, 5];
+pub(crate) const GATES: [u32; 2] = [4, 5];
 /// A reader remembers up to 2^this recent coefficients.
 const RECENT_BITS: u32 = 10;
 
@@ -270,18 +270,30 @@ impl<R: Read + Seek> R1csFile<R> {
     /// # Errors
     /// Fails if the file is damaged, is for another curve, or has custom gates.
     pub fn open(file: R) -> Result<Self, FormatError> {
-        let malformed = |reason: &str| Err(FormatError::malformed(reason));
         let mut sections = Sections::open(file, MAGIC, &[VERSION])?;
-        if GATES.iter().any(|gate| sections.length(*gate) > 4) {
+        let counts = R1csCounts::of(&mut sections)?;
+        if counts.has_custom_gates {
             return Err(FormatError::Unsupported("has custom gates, which Groth16 cannot prove"));
         }
+        Self::checked(&counts, sections)
+    }
+
+    /// As [`Self::open`], and also takes a file with custom gates. [`Self::terms`] leaves these
+    /// out, so this is only for showing a file, and never for making a key.
+    ///
+    /// # Errors
+    /// Fails if the file is damaged, or is for another curve.
+    pub fn open_to_show(file: R) -> Result<Self, FormatError> {
+        let mut sections = Sections::open(file, MAGIC, &[VERSION])?;
+        Self::checked(&R1csCounts::of(&mut sections)?, sections)
+    }
+
+    fn checked(counts: &R1csCounts, sections: Sections<R>) -> Result<Self, FormatError> {
+        let malformed = |reason: &str| Err(FormatError::malformed(reason));
+        let curve = counts.curve().ok_or(FormatError::Unsupported(OTHER_CURVE))?;
+        let R1csCounts { wires, public_outputs, public_inputs, private_inputs, .. } = *counts;
+        let R1csCounts { labels: signals, constraints, .. } = *counts;
         let labels = sections.length(LABELS);
-        let mut header = sections.section(HEADER)?;
-        let curve = read_field(&mut header)?;
-        let [wires, public_outputs, public_inputs, private_inputs] =
-            [header.u32()?, header.u32()?, header.u32()?, header.u32()?];
-        let (signals, constraints) = (header.u64()?, header.u32()?);
-        header.end()?;
         let public = 1 + u64::from(public_outputs) + u64::from(public_inputs);
         if public > u64::from(wires) {
             return malformed("has fewer wires than public signals");

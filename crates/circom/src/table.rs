@@ -9,7 +9,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
-use crate::inputs::{Values, printable};
+use crate::inner_buses::{Field, InnerBuses};
+use crate::inputs::{Values, printable, quoted};
 use crate::json::{self, Entry, name_hash};
 use crate::numbers::{self, Wrong};
 use crate::{Curve, InputError, Inputs, Schema, Signal};
@@ -48,6 +49,9 @@ pub struct InputTable {
 
 /// The memory for names that no table limits.
 const NAME_BYTES_MAX: usize = 16 << 20;
+
+/// A name of a circuit has fewer levels of buses and arrays.
+const HOLDERS_MAX: usize = 64;
 
 /// The values that a client gave, by their first signal.
 pub(crate) type Given = BTreeMap<u32, (String, Values)>;
@@ -137,8 +141,23 @@ impl InputTable {
         Ok(hashes)
     }
 
+    /// As [`Self::hashes_in`], for the inputs that hold these names. One of them may be a number
+    /// that the client has written as an object.
+    ///
+    /// # Errors
+    /// Fails if the text is no JSON object.
+    pub fn outer_hashes_in(json: &str) -> Result<Vec<u64>, InputError> {
+        let mut hashes = Vec::new();
+        json::entries(json, |entry| {
+            hashes.extend(outer_hash(entry.name));
+            Ok(())
+        })?;
+        hashes.dedup();
+        Ok(hashes)
+    }
+
     /// Reads a client's JSON, in the forms that [`Inputs::parse`] lists. The result has the names
-    /// that the client used. `schema` only improves the messages.
+    /// that the client used. `schema` improves the messages, and names the fields of buses.
     ///
     /// # Errors
     /// Fails unless each input value is given exactly once.
@@ -158,14 +177,20 @@ impl InputTable {
         curve: Curve,
     ) -> Result<Given, InputError> {
         let (mut given, mut count, mut first_empty) = (Given::new(), 0, None);
+        let mut buses = InnerBuses::new(self, schema);
         json::entries(json, |entry| {
             count += entry.count;
+            if let Some(place) = entry.object {
+                return Err(self.object_among_values(&entry, place, schema));
+            }
             let Some(slot) = self.find(entry.hash) else {
                 // Inputs of length 0 are in no table. snarkjs takes `[]` under any name.
-                if self.is_whole && entry.count > 0 {
-                    return Err(self.unknown(entry.name, schema));
+                if entry.count == 0 || !self.is_whole && self.outer_input(entry.name).is_none() {
+                    return read_values(&entry, schema, curve).map(drop);
                 }
-                return read_values(&entry, schema, curve).map(drop);
+                let fields = buses.fields(entry.name, entry.count);
+                let fields = fields.ok_or_else(|| self.unknown(&entry, &buses, schema))?;
+                return distribute(&read_values(&entry, schema, curve)?, fields, &mut given);
             };
             let wrong_length = || InputError::WrongLength {
                 name: printable(entry.name),
@@ -195,16 +220,63 @@ impl InputTable {
         Err(first_empty.or(missing).unwrap_or(count))
     }
 
+    /// The input that holds a name such as `line.from.x`.
+    fn outer_input(&self, name: &str) -> Option<InputSlot> {
+        self.find(outer_hash(name)?)
+    }
+
+    /// Whether the circuit has numbers of this name, and no bus. Of buses, only whole inputs are in
+    /// a table.
+    fn has_numbers(&self, name: &str) -> bool {
+        self.find(name_hash(name.as_bytes())).is_some_and(|own| {
+            let is_field = |slot: &InputSlot| {
+                slot.hash != own.hash && (own.start..own.end()).contains(&slot.start)
+            };
+            name.contains('.') || !self.slots.iter().any(is_field)
+        })
+    }
+
+    /// The part of a name that the circuit has as numbers, although a field follows it.
+    fn number_with_field<'a>(&self, name: &'a str) -> Option<&'a str> {
+        let ends = name[..=name.rfind('.')?].match_indices(['.', '[']).take(HOLDERS_MAX);
+        ends.map(|(end, _)| &name[..end]).find(|holder| self.has_numbers(holder))
+    }
+
+    fn object_among_values(
+        &self,
+        entry: &Entry<'_>,
+        place: usize,
+        schema: Option<&Schema>,
+    ) -> InputError {
+        if self.has_numbers(entry.name) {
+            InputError::NotAnInteger(name_of_value(entry, place, schema))
+        } else if let Some(holder) = self.number_with_field(entry.name) {
+            InputError::NotAnInteger(printable(holder))
+        } else if self.is_whole && self.find(entry.hash).or(self.outer_input(entry.name)).is_none()
+        {
+            InputError::unknown(entry.name, schema)
+        } else {
+            InputError::MixedForms(printable(entry.name))
+        }
+    }
+
     /// Explains a name that no input has. It may be a field of an object that stands for a number,
     /// as libraries for large numbers write them.
-    fn unknown(&self, name: &str, schema: Option<&Schema>) -> InputError {
-        let holder = name.split_once('.').and_then(|(before, _)| before.split('[').next());
-        let is_no_bus = |own: InputSlot| {
-            let is_field = |slot: &InputSlot| (own.start..own.end()).contains(&slot.start);
-            !self.slots.iter().any(|slot| slot.hash != own.hash && is_field(slot))
-        };
-        match holder.filter(|input| self.find(name_hash(input.as_bytes())).is_some_and(is_no_bus)) {
-            Some(input) => InputError::NotAnInteger(printable(input)),
+    fn unknown(
+        &self,
+        entry: &Entry<'_>,
+        buses: &InnerBuses<'_>,
+        schema: Option<&Schema>,
+    ) -> InputError {
+        let (name, given) = (entry.name, entry.count);
+        if let Some(holder) = self.number_with_field(name) {
+            return InputError::NotAnInteger(printable(holder));
+        }
+        match buses.size(name) {
+            Some(expected) => InputError::WrongLength { name: printable(name), given, expected },
+            None if schema.is_none() && given > 1 && self.outer_input(name).is_some() => {
+                InputError::UnknownInBus(quoted(name))
+            }
             None => InputError::unknown(name, schema),
         }
     }
@@ -237,6 +309,37 @@ impl Inputs {
     }
 }
 
+fn outer_hash(name: &str) -> Option<u64> {
+    name.split_once(['.', '[']).map(|(outer, _)| name_hash(outer.as_bytes()))
+}
+
+/// Gives each field of a bus its part of the values.
+fn distribute(
+    values: &[[u8; 32]],
+    fields: Vec<Field>,
+    given: &mut Given,
+) -> Result<(), InputError> {
+    let mut rest = values;
+    for Field { name, slot } in fields {
+        if overlaps(given, slot) {
+            return Err(InputError::Twice(printable(&name)));
+        }
+        let own;
+        (own, rest) = rest.split_at(slot.size as usize);
+        given.insert(slot.start, (name, Zeroizing::new(own.to_vec())));
+    }
+    Ok(())
+}
+
+fn name_of_value(entry: &Entry<'_>, place: usize, schema: Option<&Schema>) -> String {
+    let is_named = |signal: &&Signal| signal.name == entry.name;
+    let signal = schema.and_then(|schema| schema.inputs.iter().find(is_named));
+    signal.and_then(|signal| signal.names().nth(place)).unwrap_or_else(|| match entry.count {
+        1 => printable(entry.name),
+        _ => format!("{}[{place}]", printable(entry.name)),
+    })
+}
+
 fn overlaps(given: &Given, slot: InputSlot) -> bool {
     let before = given.range(..slot.end()).next_back();
     before.is_some_and(|(start, (_, values))| {
@@ -249,14 +352,7 @@ fn read_values(
     schema: Option<&Schema>,
     curve: Curve,
 ) -> Result<Values, InputError> {
-    let name = |place: usize| {
-        let is_it = |signal: &&Signal| signal.name == entry.name;
-        let signal = schema.and_then(|schema| schema.inputs.iter().find(is_it));
-        signal.and_then(|signal| signal.names().nth(place)).unwrap_or_else(|| match entry.count {
-            1 => printable(entry.name),
-            _ => format!("{}[{place}]", printable(entry.name)),
-        })
-    };
+    let name = |place: usize| name_of_value(entry, place, schema);
     let mut values = Zeroizing::new(vec![[0; 32]; entry.count]);
     for (place, (value, text)) in values.iter_mut().zip(entry.values()).enumerate() {
         numbers::read(text, curve, value).map_err(|wrong| match wrong {

@@ -113,7 +113,7 @@ fn every_reader_names_a_wrong_file() {
         (
             b"wtns.cvm.001\x20".to_vec(),
             "bytecode of circom-witnesscalc (use the circuit's .wasm, or build a graph with \
-             `build-circuit`)",
+             `build-circuit --O1`)",
         ),
         (b"wtns.graph.001\x01\x02".to_vec(), "a witness graph of circom-witnesscalc"),
         (b"\x1f\x8b\x08\x00".to_vec(), "a gzip file (unpack it first)"),

@@ -150,8 +150,8 @@ pub fn read_proof_on(json: &[u8], curve: Curve) -> Result<ProofPoints, ReadError
 
 /// Reads `public.json`. The file does not say which curve the signals are for.
 ///
-/// A signal is a string in base 10, a string in base 16 after `0x`, or an integer of any size.
-/// rapidsnark writes `null` if there is no signal.
+/// A signal is a string in base 10, a string in base 16 after `0x`, or a natural number of any
+/// size. rapidsnark writes `null` if there is no signal.
 ///
 /// # Errors
 /// If the file is too large, no JSON, or a signal is not below the order of the curve's group.
@@ -165,23 +165,40 @@ pub fn read_public(json: &[u8], curve: Curve) -> Result<Vec<[u8; 32]>, ReadError
         found.map_or(wrong("signals", "is no list"), |found| wrong("the list of signals", found))
     })?;
     let read = |(index, signal): (usize, &RawValue)| {
-        // As a `Value`, a large integer would be rounded.
-        let text = integer_digits(signal.get()).or_else(|| serde_json::from_str(signal.get()).ok());
-        let value = Value::from(text);
-        Field { name: format!("signals[{index}]"), value: &value }.scalar(curve)
+        read_signal(format!("signals[{index}]"), signal.get(), curve)
     };
     signals.unwrap_or_default().into_iter().enumerate().map(read).collect()
 }
 
-/// The digits of a JSON number that is a natural number, such as `120`, `120.0` or `1.2e2`.
+/// Reads the JSON of one signal, as in [`read_public`]. Errors call it `name`.
+///
+/// # Errors
+/// If it is no natural number below the order of the curve's group.
+pub fn read_signal(name: String, json: &str, curve: Curve) -> Result<[u8; 32], ReadError> {
+    // As a `Value`, a large integer would be rounded.
+    let text = integer_digits(json).or_else(|| serde_json::from_str(json).ok());
+    let text = text.ok_or_else(|| wrong(&name, "is neither a string nor a natural number"))?;
+    Field { name, value: &text.into() }.scalar(curve)
+}
+
+/// The digits of a JSON number whose exact value is a natural number, such as `120`, `120.0`,
+/// `1.2e2` or `1200e-1`. A number that ends with more than 255 zeros has none.
 #[must_use]
 pub fn integer_digits(json: &str) -> Option<String> {
-    let (number, exponent) = json.split_once(['e', 'E']).unwrap_or((json, "0"));
+    let magnitude = json.trim_prefix('-');
+    if !magnitude.starts_with(|first: char| first.is_ascii_digit()) {
+        return None;
+    }
+    let (number, exponent) = magnitude.split_once(['e', 'E']).unwrap_or((magnitude, "0"));
     let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
-    let fraction = fraction.trim_end_matches('0');
-    let zeros = usize::from(exponent.parse::<u8>().ok()?).checked_sub(fraction.len())?;
-    let is_number = whole.starts_with(|first: char| first.is_ascii_digit());
-    is_number.then(|| [whole, fraction, &"0".repeat(zeros)].concat())
+    let digits = [whole, fraction].concat();
+    let significant = digits.trim_end_matches('0');
+    if significant.is_empty() {
+        return Some("0".to_owned());
+    }
+    let shift = whole.len().checked_signed_diff(significant.len())?;
+    let zeros = u8::try_from(exponent.parse::<isize>().ok()?.checked_add(shift)?).ok()?;
+    (magnitude == json).then(|| [significant, &"0".repeat(zeros.into())].concat())
 }
 
 /// Reads `verification_key.json`.

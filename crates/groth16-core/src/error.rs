@@ -78,6 +78,13 @@ pub enum LoadError {
         /// The contradiction.
         what: &'static str,
     },
+    /// The key is consistent, but its points are multiples of generators that its maker chose.
+    #[error(
+        "the key has other generators than snarkjs, as a setup of arkworks or bellman gives it. It \
+         makes proofs, but cannot be part of a ceremony: for that, make a new key with `zkpnet \
+         groth16 setup`"
+    )]
+    OtherGenerators,
     /// All contributions to the second phase are beacons.
     #[error(
         "the only phase-2 contributions to the key are beacons, whose secrets are public, so \

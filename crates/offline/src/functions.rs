@@ -139,7 +139,10 @@ impl Call {
 
     /// The output is JSON, with the curve's name and snarkjs' names for the sizes.
     pub fn info(mut self, r1cs: &Input) -> Outcome {
-        let made = keys::info(r1cs, &self.console).map(|(header, labels)| {
+        // The function also returns the constraints, so it leaves other files to snarkjs.
+        let header = crate::files::open_constraints(r1cs).map(|file| *file.header());
+        let made = header.and_then(|header| {
+            let labels = keys::info(r1cs, &self.console)?.labels;
             let sizes = serde_json::json!({
                 "curve": header.curve.as_str(),
                 "nVars": header.wires,
@@ -150,6 +153,7 @@ impl Call {
                 "nConstraints": header.constraints,
             });
             self.output = sizes.to_string().into();
+            Ok(())
         });
         self.report(made.map(no_hash), is_unsuitable)
     }

@@ -80,20 +80,10 @@ pub fn read_public(file: &Path) -> anyhow::Result<Value> {
     let written: Vec<&RawValue> = serde_json::from_str(&text).unwrap_or_default();
     for (signal, written) in json.as_array_mut().into_iter().flatten().zip(written) {
         if signal.is_f64() {
-            *signal = exact_digits(written.get()).unwrap_or_else(|| written.get().into()).into();
+            *signal = integer_digits(written.get()).unwrap_or_else(|| written.get().into()).into();
         }
     }
     Ok(json)
-}
-
-/// The commands also take a natural number with a negative exponent, such as `180e-1`.
-fn exact_digits(json: &str) -> Option<String> {
-    let Some((number, shift)) = json.split_once("e-").or_else(|| json.split_once("E-")) else {
-        return integer_digits(json);
-    };
-    let digits = integer_digits(number)?;
-    let zeros = if digits == "0" { 0 } else { shift.parse::<u8>().ok()? };
-    digits.strip_suffix(&"0".repeat(zeros.into())).map(str::to_owned)
 }
 
 fn json_and_text(file: &Path) -> anyhow::Result<(Value, Zeroizing<String>)> {

@@ -170,7 +170,7 @@ fn gives_the_original_key<E: Engine>(curve: &str) {
             assert!(part(&mut converted, which) == part(&mut original, which), "{which:?}");
         }
         assert_eq!(converted.setup_record().unwrap().contributions, []);
-        let remedy = "a proving key of arkworks (convert it with `zkpnet-offline zkey convert`)";
+        let remedy = "a proving key of arkworks (convert it with `zkpnet-offline zkey convert`, ";
         folder.says(1, "zkey export verificationkey in.arkzkey", remedy);
     }
     folder.write("witness.wtns", &read("circuit.wtns"));
@@ -228,6 +228,43 @@ fn a_forgeable_key_stays_a_test_key() {
         folder.write("in.arkzkey", &key);
         folder.says(0, &format!("{CONVERT} --allow-test-key"), "for tests only");
         folder.says(1, "zkey export verificationkey out.zkey", cause);
+    }
+}
+
+/// A setup of arkworks draws both generators at random.
+#[test]
+fn a_key_with_other_generators_proves_and_is_not_called_damaged() {
+    fn multiply<A: ark_ec::AffineRepr>(point: &mut A, factor: u64) {
+        *point = point.mul_bigint([factor]).into();
+    }
+    let folder = Folder::new();
+    let key =
+        Key::<Bn254>::of("circom/bn128/age_check/circuit.zkey").changed(|key| {
+            let ProvingKey {
+                vk,
+                beta_g1,
+                delta_g1,
+                a_query,
+                b_g1_query,
+                b_g2_query,
+                h_query,
+                l_query,
+            } = &mut key.points;
+            let lists = [&mut vk.gamma_abc_g1, a_query, b_g1_query, h_query, l_query];
+            let in_g1 = lists.into_iter().flatten().chain([&mut vk.alpha_g1, beta_g1, delta_g1]);
+            in_g1.for_each(|point| multiply(point, 0x9e37_79b9_7f4a_7c15));
+            let in_g2 = [&mut vk.beta_g2, &mut vk.gamma_g2, &mut vk.delta_g2];
+            b_g2_query
+                .iter_mut()
+                .chain(in_g2)
+                .for_each(|point| multiply(point, 0xbf58_476d_1ce4_e5b9));
+        });
+    folder.write("in.arkzkey", &key);
+    folder.write("w.wtns", &fs::read(fixture("circom/bn128/age_check/circuit.wtns")).unwrap());
+    folder.says(0, CONVERT, "Wrote out.zkey");
+    folder.says(0, "groth16 prove out.zkey w.wtns", "");
+    for step in ["contribute out.zkey next.zkey -e=one", "beacon out.zkey next.zkey c0ffee 10"] {
+        folder.says(1, &format!("zkey {step}"), "has other generators than snarkjs");
     }
 }
 

@@ -176,7 +176,7 @@ impl WitnessCalculator {
         let constraints = r1cs.map_or(0, |r1cs| r1cs.constraints as usize);
         let mut description =
             Description::new(sizes.curve, constraints, sizes.public_signals, symbols);
-        // Earlier releases stored circuits without this comparison, so every load makes it.
+        // A stored circuit may never have had this comparison, so every load makes it.
         let layout = match (circom, &description.schema) {
             (Some(generator), Some(schema)) => layout_by_names(generator, sizes, schema)?,
             (Some(graph), None) if graph.is_graph() => {
@@ -402,6 +402,26 @@ impl Sizes {
         Self { curve, wires, public_signals, outputs: None, source: "key" }
     }
 
+    fn check_wires(self, generator: &Generator) -> Result<(), LoadError> {
+        let Self { wires, source, .. } = self;
+        if generator.wires() == wires {
+            return Ok(());
+        }
+        let remedy = match generator.is_graph() {
+            true => {
+                "circom simplifies with --O1 by default, and build-circuit with --O2: build the \
+                 graph from the same source and with the same level, such as `build-circuit --O1`"
+            }
+            false => "one of them is stale, or was compiled with another of --O0, --O1 and --O2",
+        };
+        let own = generator.wires();
+        let reason = format!(
+            "is for another circuit than the {source}: it has {own} wires, and the {source} \
+             {wires}; {remedy}"
+        );
+        Err(LoadError::new("wasm", reason))
+    }
+
     fn refuse_generator(self) -> LoadError {
         let source = self.source;
         LoadError::new(
@@ -433,20 +453,16 @@ impl WitnessGenerator {
             let reason = format!("is for {own}, and the {} for {}", sizes.source, sizes.curve);
             return Err(LoadError::new("wasm", reason));
         }
-        self.is_for(sizes, r1cs)?.ok_or_else(|| sizes.refuse_generator())
-    }
-
-    fn is_for(&self, sizes: Sizes, r1cs: Option<(R1csHeader, &Source)>) -> Result<bool, LoadError> {
-        let circuit = match self {
-            Self::Circom(it) => return Ok(it.wires() == sizes.wires),
-            Self::BuiltIn(circuit) => circuit,
+        let own = match self {
+            Self::Circom(generator) => return sizes.check_wires(generator),
+            Self::BuiltIn(circuit) => circuit.r1cs().ok_or_else(|| sizes.refuse_generator())?,
         };
-        let Some(own) = circuit.r1cs() else { return Ok(false) };
-        Ok(match r1cs {
+        let fits = match r1cs {
             // With an equal header, the file is as small as the built-in circuit.
             Some((header, path)) => header == own.header() && read_r1cs(path)? == own,
             None => own.wires == sizes.wires,
-        })
+        };
+        fits.ok_or_else(|| sizes.refuse_generator())
     }
 
     pub(super) fn witness(

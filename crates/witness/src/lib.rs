@@ -440,6 +440,7 @@ impl Generator {
             None => {
                 let mut hashes = InputTable::hashes_in(json)?;
                 hashes.extend(schema.into_iter().flat_map(table::hashes));
+                hashes.extend(InputTable::outer_hashes_in(json)?);
                 let table = self.run(|sandbox| table::ask(sandbox, hashes.clone(), self.values))?;
                 table.read(json, schema, self.curve)?
             }

@@ -209,7 +209,8 @@ fn a_bus_is_an_object_or_a_flat_list() {
     graph.wires = (0..=8).map(|value| graph.input(value)).collect();
     let generator = load(&graph, 2);
     let nested = r#"{"ends": [{"y": [3, 4], "x": 2}, {"x": 5, "y": [6, 7]}], "tag": 1}"#;
-    for line in [nested, "[1, 2, 3, 4, 5, 6, 7]"] {
+    let inner = r#"{"ends": [[2, 3, 4], [5, 6, 7]], "tag": 1}"#;
+    for line in [nested, inner, "[1, 2, 3, 4, 5, 6, 7]"] {
         let found = wires(&generator, &format!(r#"{{"last": 8, "line": {line}, "none": []}}"#));
         assert_eq!(found, [1u8, 1, 2, 3, 4, 5, 6, 7, 8].map(BigUint::from));
     }

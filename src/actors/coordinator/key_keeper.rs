@@ -446,7 +446,7 @@ fn make(
     let began = std::time::Instant::now();
     tracing::info!(
         circuit = spec.name,
-        "makes a key (label dev: made by one machine's randomness)"
+        "makes a key (key origin dev: made by one machine's randomness)"
     );
     let mut made = None;
     let mut make = || made = Some(ProvingKey::generate_with(spec, &mut OsRng, progress));

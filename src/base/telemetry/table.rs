@@ -325,7 +325,7 @@ metrics! {
              it."
         LEDGER_REJECTIONS: COUNTER, "zkpnet_ledger_rejections_total" ["kind"], COORDINATOR,
             only with "a rejection since the process started";
-            "Commands of this node that the ledger rejected after their commit."
+            "Commands of this node that the ledger rejected after their commit: kind is the reason."
     }
     section "Scheduler" {
         SCHEDULER_ENABLED: GAUGE, "zkpnet_scheduler_enabled", COORDINATOR;

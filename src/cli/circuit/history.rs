@@ -37,7 +37,7 @@ pub(super) fn list(args: &HistoryArgs) -> Result<Verdict, Failure> {
     let path = format!("{}/history", circuit_path(&args.circuit));
     let response = args.service.client()?.get(&path, Duration::ZERO)?;
     args.service.printer().show(&response, |history: CircuitHistoryResponse| {
-        let header = ["VERSION", "SINCE", "KEY", "VERIFYING KEY", "ROLLBACK"];
+        let header = ["VERSION", "SINCE", "KEY ORIGIN", "VERIFYING KEY", "ROLLBACK"];
         table_of(header, history.versions, |entry| {
             let rollback = match &entry.reason {
                 Some(reason) => format!("no: {reason}"),

@@ -5,9 +5,9 @@ use super::host::{GRPC_PORT, Node, RAFT_PORT, Role};
 use std::fmt::Display;
 use std::path::PathBuf;
 
-const CA: &str = "tls/ca.pem";
-const TOKEN: &str = "token";
-const DATA_KEY: &str = "data.key";
+pub(super) const CA: &str = "tls/ca.pem";
+pub(super) const TOKEN: &str = "token";
+pub(super) const DATA_KEY: &str = "data.key";
 
 /// The folders that the configurations name.
 pub(super) struct Layout {

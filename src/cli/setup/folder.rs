@@ -1,14 +1,12 @@
 //! The operator's folder: the plan, the CA, the cluster's secrets, each host's certificates, and
-//! the bundles that are made of them. A key or secret that is there is never replaced.
+//! the bundles that are made of them. Only a rotation replaces a key or secret that is there.
 
 use super::bundle::{Bundle, Certificate, FORMAT, Purpose, Secrets};
 use super::host::{Host, Node, Role};
 use super::plan::Plan;
-use super::system::{lock, make_folder};
 use crate::tls::{CA, CA_KEY, read_authority};
 use anyhow::{Context as _, ensure};
 use std::collections::BTreeMap;
-use std::fs::File;
 use std::path::{Path, PathBuf};
 use zkpnet_base::tls::{CertRole, ClusterToken, DevelopmentCertificates, random_secret};
 use zkpnet_offline::typed_file::read_text;
@@ -16,8 +14,8 @@ use zkpnet_sealing::DataKey;
 use zkpnet_system::write_private;
 
 const PLAN: &str = "plan.json";
-const TOKEN: &str = "token";
-const DATA_KEY: &str = "data.key";
+pub(super) const TOKEN: &str = "token";
+pub(super) const DATA_KEY: &str = "data.key";
 const FILE_BYTES_MAX: u64 = 1 << 20;
 
 pub(super) fn read_plan(folder: &Path) -> anyhow::Result<Option<Plan>> {
@@ -47,14 +45,12 @@ pub(super) struct Folder {
     path: PathBuf,
     authority: DevelopmentCertificates,
     secrets: Secrets,
-    _lock: File,
 }
 
 impl Folder {
     /// Makes the secrets that a new cluster lacks. `known` is the plan that the caller has read.
+    /// The caller holds the folder's lock.
     pub(super) fn open(path: &Path, known: Option<&Plan>) -> anyhow::Result<Self> {
-        make_folder(path, 0o700, None)?;
-        let _lock = lock(path)?;
         ensure!(read_plan(path)?.as_ref() == known, "the plan has just changed: try again");
         let lacks = |name: &str| path.join(name).symlink_metadata().is_err();
         for name in [CA, CA_KEY, TOKEN, DATA_KEY] {
@@ -76,7 +72,7 @@ impl Folder {
         DataKey::load(&path.join(DATA_KEY))?;
         let secrets =
             Secrets { token: read(&path.join(TOKEN))?, data_key: read(&path.join(DATA_KEY))? };
-        Ok(Self { path: path.to_owned(), authority: read_authority(path)?, secrets, _lock })
+        Ok(Self { path: path.to_owned(), authority: read_authority(path)?, secrets })
     }
 
     pub(super) fn write_plan(&self, plan: &Plan) -> anyhow::Result<()> {
@@ -155,15 +151,15 @@ impl Folder {
     }
 }
 
-fn read(file: &Path) -> anyhow::Result<String> {
+pub(super) fn read(file: &Path) -> anyhow::Result<String> {
     Ok(read_text(file, FILE_BYTES_MAX)?.to_string())
 }
 
-fn read_if_there(file: &Path) -> anyhow::Result<Option<String>> {
+pub(super) fn read_if_there(file: &Path) -> anyhow::Result<Option<String>> {
     let exists = file.try_exists().with_context(|| format!("cannot read {}", file.display()))?;
     exists.then(|| read(file)).transpose()
 }
 
-fn write(file: &Path, text: &str) -> anyhow::Result<()> {
+pub(super) fn write(file: &Path, text: &str) -> anyhow::Result<()> {
     write_private(file, text.as_bytes()).with_context(|| format!("cannot write {}", file.display()))
 }

@@ -4,7 +4,7 @@
 use super::folder::{Folder, bundle_file, credentials, keys_folder, read_plan};
 use super::host::{Host, Node, Role};
 use super::plan::Plan;
-use super::system::BACKUP_TIMER;
+use super::system::{BACKUP_TIMER, lock, make_folder};
 use crate::{Failure, Verdict, print_line, print_warning, stored_contexts, table};
 use anyhow::{Context as _, ensure};
 use std::io::ErrorKind;
@@ -15,8 +15,7 @@ use std::path::{Path, PathBuf};
 #[command(after_help = "Examples:
   zkpnet cluster init --coordinator c1 --coordinator c2 --coordinator c3 --worker w1 --gateway w1 --out cluster
   zkpnet cluster init --worker w2 --out cluster                  one more worker
-  zkpnet cluster init --remove c2 --coordinator c4 --out cluster replace a coordinator
-  zkpnet cluster init --renew --out cluster                      new certificates")]
+  zkpnet cluster init --remove c2 --coordinator c4 --out cluster replace a coordinator")]
 pub(crate) struct InitArgs {
     /// Host name or IP address of a coordinator; may be repeated
     #[arg(long = "coordinator", value_name = "HOST", value_parser = Host::parse)]
@@ -38,7 +37,7 @@ pub(crate) struct InitArgs {
     /// restore
     #[arg(long)]
     join: bool,
-    /// Issue all hosts' certificates again; their keys stay
+    /// Issue all hosts' certificates again; `cluster rotate certificates` also installs them
     #[arg(long)]
     renew: bool,
     /// Name of the context that is stored for the cluster [default: the folder's name]
@@ -70,6 +69,8 @@ fn write_all(args: &InitArgs) -> anyhow::Result<String> {
     let plan = changed(old.as_ref(), args)?;
     let [token, ca] = credentials(&args.out)?;
     stored_contexts::check_free(&plan.name, &token)?;
+    make_folder(&args.out, 0o700, None)?;
+    let _lock = lock(&args.out)?;
     let folder = Folder::open(&args.out, old.as_ref())?;
     folder.write_plan(&plan)?;
     let mut written = Vec::new();

@@ -7,7 +7,8 @@
 use super::bundle::Bundle;
 use super::configuration::{HostFile, Kind, Layout, files};
 use super::host::Role;
-use super::placing::{Outcome, Record, decide, place, proposal};
+use super::placing::{Outcome, Record, allow_step, decide, place, proposal};
+use super::rotation::Secret;
 use super::system::{self, BACKUP_TIMER, Owner, is_active, make_folder, tool};
 use crate::config::{check_secrets, refuse_flaws};
 use crate::node_args::load_whole;
@@ -37,6 +38,9 @@ pub struct InstallArgs {
     /// Write the files below this folder, for the current user; makes no user and no service
     #[arg(long, value_name = "FOLDER")]
     root: Option<PathBuf>,
+    /// For `cluster rotate`: take one step of replacing this secret, and start no service
+    #[arg(long, hide = true)]
+    rotation: Option<Secret>,
 }
 
 pub(crate) fn install(args: &InstallArgs) -> Result<Verdict, Failure> {
@@ -44,7 +48,7 @@ pub(crate) fn install(args: &InstallArgs) -> Result<Verdict, Failure> {
     let Installed { overview, changed } = install_files(&bundle, args).map_err(Failure::Usage)?;
     // The services start even if nobody reads the output.
     let _ = print_line(&overview);
-    if args.root.is_some() || args.no_start {
+    if args.root.is_some() || args.no_start || args.rotation.is_some() {
         return Ok(Verdict::Done);
     }
     start(&bundle, &changed)
@@ -70,7 +74,10 @@ fn install_files(bundle: &Bundle, args: &InstallArgs) -> anyhow::Result<Installe
     let record = Record::read(etc)?;
     record.as_ref().map_or(Ok(()), |record| record.admit(bundle, etc))?;
     let files = files(bundle, &layout);
-    let outcomes = decide(&files, etc, record.as_ref())?;
+    let mut outcomes = decide(&files, etc, record.as_ref())?;
+    if let Some(secret) = args.rotation {
+        allow_step(secret, &files, &mut outcomes, etc)?;
+    }
     rehearse(bundle, &layout).context("the bundle is damaged, and nothing was installed")?;
 
     for folder in [&layout.data, &root.join("var/backups/zkpnet")] {

@@ -1,7 +1,8 @@
 //! Sets up a cluster on hosts with systemd. `zkpnet cluster init` plans it on the operator's
 //! machine, and writes one bundle for each host. `zkpnet install` places a bundle on its host.
 //!
-//! Both commands can be repeated. Neither replaces a secret or touches a node's data.
+//! Both commands can be repeated. Neither touches a node's data. Only `zkpnet cluster rotate`
+//! replaces a secret.
 
 mod bundle;
 mod configuration;
@@ -11,7 +12,9 @@ mod init;
 mod install;
 mod placing;
 mod plan;
+mod rotation;
 mod system;
 
 pub(super) use init::{InitArgs, init};
 pub(super) use install::{InstallArgs, install};
+pub(super) use rotation::{RotateArgs, rotate};

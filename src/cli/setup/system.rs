@@ -100,11 +100,15 @@ pub(super) fn set_user(command: &mut Command, owner: Owner) {
 }
 
 /// Runs a program, and returns its output. If it fails, the error has that output.
-pub(super) fn run(mut command: Command) -> anyhow::Result<String> {
+pub(super) fn run(command: Command) -> anyhow::Result<String> {
+    run_with_input(command, Stdio::null())
+}
+
+pub(super) fn run_with_input(mut command: Command, input: Stdio) -> anyhow::Result<String> {
     let words = std::iter::once(command.get_program()).chain(command.get_args());
     let line = words.map(|word| word.to_string_lossy()).collect::<Vec<_>>().join(" ");
     let (reader, writer) = io::pipe()?;
-    command.stdin(Stdio::null()).stdout(writer.try_clone()?).stderr(writer);
+    command.stdin(input).stdout(writer.try_clone()?).stderr(writer);
     let mut child = command.spawn().with_context(|| format!("cannot run `{line}`"))?;
     // It holds the pipe open.
     drop(command);

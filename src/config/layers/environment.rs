@@ -18,6 +18,28 @@ use std::ffi::{OsStr, OsString};
 /// Names the file to read when no flag does.
 pub(crate) const CONFIG_VARIABLE: &str = "ZKPNET_CONFIG";
 const OWN_PREFIX: &str = "ZKPNET_";
+/// The variables of the commands, the libraries, the npm package and the tests, without the prefix.
+/// They are often exported in the shell that starts a node. A test compares them with the manual.
+const OF_OTHER_INTERFACES: &[&str] = &[
+    "ALLOW_BN254_PARTS",
+    "ALLOW_TEST_KEY",
+    "API_KEY",
+    "CA_FILE",
+    "CONTEXT",
+    "ENGINE",
+    "GENERATOR_CACHE",
+    "KEY_CACHE_MIB",
+    "LAZY_CURVE",
+    "LOG_PROOFS",
+    "LONG",
+    "MERGE_EQUAL_VALUES",
+    "NO_CACHE",
+    "NO_COMPILE",
+    "SCENARIO_EXTRAS",
+    "SERVER",
+    "SIM_SEED",
+    "STRICT_INPUTS",
+];
 
 const COORDINATOR: &str = "COORDINATOR";
 const WORKER: &str = "WORKER";
@@ -135,7 +157,8 @@ fn lay_own(
     layers: &mut Layers,
 ) {
     let lossy = name.to_string_lossy();
-    if !lossy.starts_with(OWN_PREFIX) || lossy == CONFIG_VARIABLE {
+    let Some(rest) = lossy.strip_prefix(OWN_PREFIX) else { return };
+    if lossy == CONFIG_VARIABLE || OF_OTHER_INTERFACES.contains(&rest) {
         return;
     }
     let Some(name) = name.to_str() else {

@@ -36,6 +36,29 @@ fn read(path: &Path, name: &str) -> Result<Zeroizing<String>, ConfigError> {
 
 /// Applies the keys of a file's text. Messages call the file `name`.
 pub(crate) fn lay_yaml(text: &str, name: &str, layers: &mut Layers) {
+    let earlier_errors = layers.errors.len();
+    lay_document(text, name, layers);
+    // It can be part of a password, so it counts only as the explanation of another error.
+    if layers.errors.len() > earlier_errors
+        && let Some(at) = no_break_space(text)
+    {
+        let reason = "this is a no-break space, which YAML takes for a letter: type a plain space";
+        let error = ConfigError::Malformed { at: file_origin(name, at), reason: reason.to_owned() };
+        layers.errors.insert(earlier_errors, error);
+    }
+}
+
+/// The first one outside of comments. Text that is copied from a web page often has them.
+fn no_break_space(text: &str) -> Option<Position> {
+    text.lines().zip(1..).find_map(|(text, line)| {
+        let mut letters = text.chars().take_while(|letter| *letter != '#');
+        let place =
+            letters.position(|letter| matches!(letter, '\u{a0}' | '\u{2007}' | '\u{202f}'))?;
+        Some(Position { line, column: place + 1 })
+    })
+}
+
+fn lay_document(text: &str, name: &str, layers: &mut Layers) {
     let root = match super::super::yaml::parse(text) {
         Ok(Some(root)) => root,
         Ok(None) => return,

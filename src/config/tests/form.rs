@@ -94,6 +94,19 @@ fn broken_yaml_is_refused_with_its_place() {
 }
 
 #[test]
+fn a_no_break_space_is_named_if_it_breaks_the_file() {
+    for (yaml, place) in [
+        ("http:\n  port:\u{a0}8080\n", "test.yaml:2:8"),
+        ("http:\u{a0}\n  port: 8080\n", "test.yaml:1:6"),
+        ("http:\n\u{a0}\u{a0}port: 8080\n", "test.yaml:2:1"),
+    ] {
+        let first = errors(load_from(Role::Dev, yaml, &[], &[])).remove(0);
+        assert!(first.starts_with(place) && first.contains("no-break space"), "{first}");
+    }
+    assert!(load_from(Role::Dev, "database:\n  password: \"a\u{a0}b\"\n", &[], &[]).is_ok());
+}
+
+#[test]
 fn what_is_not_sections_with_keys_is_refused() {
     refused("just text", "test.yaml:1:1", "expected sections");
     refused("- http\n", "test.yaml:1:1", "expected sections");

@@ -141,6 +141,30 @@ fn an_unknown_own_variable_is_refused_with_the_nearest_known_one() {
 }
 
 #[test]
+fn no_variable_in_the_manual_stops_a_node() {
+    let root = zkpnet_test_support::repository();
+    let types = std::fs::read_to_string(root.join("bindings/node/index.d.ts")).unwrap();
+    let in_docs = std::fs::read_dir(root.join("docs")).unwrap().map(|page| page.unwrap().path());
+    let others = ["", "clients/js", "clients/python", "crates/prover", "crates/groth16"];
+    let pages = in_docs.chain([root.join("CONTRIBUTING.md")]);
+    let pages = pages.chain(others.map(|folder| root.join(folder).join("README.md")));
+    let mut names = BTreeSet::new();
+    for text in pages.filter_map(|page| std::fs::read_to_string(page).ok()) {
+        let words = text.split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_');
+        names.extend(words.filter(|word| word.starts_with("ZKPNET_")).map(str::to_owned));
+    }
+    let is_constant =
+        |name: &str| name == "ZKPNET_PROOF_SIZE" || types.contains(&format!("{name:?}"));
+    names.retain(|name| !name.contains("__") && !name.ends_with('_') && !is_constant(name));
+    assert!(names.remove("ZKPNET_CONFIG") && names.contains("ZKPNET_LOG_PROOFS"), "{names:?}");
+    for name in &names {
+        for role in [Role::Dev, Role::Demo] {
+            assert_eq!(notices(&loaded(load_env(role, &[(name, "1")]))), [""; 0], "{name}");
+        }
+    }
+}
+
+#[test]
 fn an_unknown_prefixed_variable_is_a_notice_only() {
     let loaded = loaded(load_env(
         Role::Dev,

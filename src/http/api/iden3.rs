@@ -12,7 +12,7 @@ use crate::access::Caller;
 use crate::api::tasks::document::result_document;
 use crate::problem::{FieldError, Problem, ProblemCode};
 use crate::request::{
-    Fields, FromFields as _, FromJson as _, RawJson, parse, parse_verbatim, read_body,
+    Fields, FromFields as _, FromJson as _, RawJson, parse_verbatim, parse_with_signals, read_body,
 };
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
@@ -208,7 +208,8 @@ pub(super) struct Verdict {
 )]
 pub(crate) async fn verify(call: Call, payload: Payload) -> ApiResult {
     let decode = move |body: &[u8]| {
-        let VerifyRequest { circuit_name, zkp } = VerifyRequest::from_body(parse(body)?)?;
+        let body = parse_with_signals(body, &["pub_signals"], 1)?;
+        let VerifyRequest { circuit_name, zkp } = VerifyRequest::from_body(body)?;
         Ok((decode_circuit(&call.caller, &circuit_name)?, decode_claim(zkp)))
     };
     let ((circuit, claim), _room) = read_body(&call.request, payload, &call.limits, decode).await?;

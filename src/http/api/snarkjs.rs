@@ -2,9 +2,9 @@
 //! responses. `zkpnet-export` reads and writes the format.
 
 use crate::problem::FieldError;
-use crate::request::{Json, bytes32};
+use crate::request::Json;
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde_json::Value;
 use utoipa::ToSchema;
 use zkpnet_actors::coordinator::circuits::big_endian;
 use zkpnet_api::SnarkjsResult;
@@ -65,25 +65,23 @@ pub(super) fn little_endian(number: &[u8; 32]) -> [u8; 32] {
     bytes
 }
 
-/// Reads a public signal: a decimal number, or `0x` and hex digits.
+/// Reads a public signal that `parse_with_signals` has kept as text.
 pub(super) fn read_signal(field: &str, json: &Json) -> Result<Bytes32, FieldError> {
     let text = match json {
-        Json::Text(text) if text.starts_with("0x") => return bytes32(field, json),
-        Json::Text(text) => text.clone(),
-        Json::Whole(number) => number.to_string(),
-        other => {
-            let reason =
-                format!("expected a string, or an integer below 2^64, got {}", other.kind());
-            return Err(FieldError::new(field, reason));
-        }
+        Json::Verbatim(text) => str::from_utf8(text).unwrap_or_default(),
+        _ => "null",
     };
-    // This curve has the larger field. The verifier compares the signal with that of its key.
-    let read = snarkjs::read_public(json!([text]).to_string().as_bytes(), Curve::Bls12_381);
-    let signal = read.ok().and_then(|signals| signals.first().map(big_endian));
-    signal.map(|Digest(bytes)| Bytes32::new(bytes)).ok_or_else(|| {
+    // The verifier compares the signal with the field of its key. BLS12-381 has the larger one.
+    let hex = text.strip_circumfix('"', '"').filter(|digits| digits.starts_with("0x"));
+    if let Some(signal) = hex.and_then(|digits| digits.parse().ok()) {
+        return Ok(signal);
+    }
+    let signal = snarkjs::read_signal(String::new(), text, Curve::Bls12_381).map_err(|_| {
         let reason = "must be a decimal number below the field's modulus, or 0x and hex digits";
         FieldError::new(field, reason)
-    })
+    })?;
+    let Digest(bytes) = big_endian(&signal);
+    Ok(Bytes32::new(bytes))
 }
 
 /// Reads the content of `proof.json`.

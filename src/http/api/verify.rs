@@ -10,11 +10,13 @@ use super::tasks::task_id;
 use crate::access::Caller;
 use crate::problem::{FieldError, Problem, ProblemCode};
 use crate::request::{
-    FromFields as _, FromJson, Json, array, member_path, offload_within, text, wrong_kind,
+    FromFields as _, FromJson, Json, array, check_content_type, member_path, offload_within,
+    parse_with_signals, read_body, text, wrong_kind,
 };
 use crate::state::{AppState, Limits};
 use actix_web::HttpResponse;
 use actix_web::web::Payload;
+use indexmap::IndexMap;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -48,7 +50,7 @@ pub(super) struct VerifyRequest {
     /// The proof in hexadecimal, as in a task's `proof`, or the content of snarkjs' `proof.json`.
     proof: TextOrObject,
     /// The public signals: the object from a task's `public_inputs`, or an array in the circuit's
-    /// order. Each is decimal, or `0x` and hex digits.
+    /// order. Each is a natural number, or a string of decimal digits or of `0x` and hex digits.
     public_inputs: Option<PublicInputs>,
     /// The same, under the name that an exported proof has for them.
     public_signals: Option<PublicInputs>,
@@ -101,7 +103,8 @@ pub(super) struct VerifyResponse {
     /// The public signals that were checked, in decimal. Each value has one spelling here.
     public_signals: Vec<String>,
     /// The same by name, as a task shows them. Absent if the request has only a key of its own.
-    public_inputs: Option<BTreeMap<String, String>>,
+    #[schema(value_type = Option<BTreeMap<String, String>>)]
+    public_inputs: Option<IndexMap<String, String>>,
     /// The request's id.
     request_id: String,
 }
@@ -138,8 +141,9 @@ struct Claim {
     )
 )]
 pub(crate) async fn verify(call: Call, payload: Payload) -> ApiResult {
+    check_content_type(&call.request)?;
     let Claim { circuit, proof, signals, signals_field, key_digest, own_key, task } =
-        call.read_json(payload, |body| Ok(decode_claim(body))).await??;
+        read_body(&call.request, payload, &call.limits, decode_claim).await?.0;
     let mut registered = None;
     if let Some(name) = circuit.clone().or_else(|| key_digest.map(|key| key.to_string())) {
         registered = Some(
@@ -269,7 +273,8 @@ fn other_signal(state: &AppState, task: &Task, given: &[Bytes32]) -> Option<Stri
     Some(format!("the task's public input {name} is {value}"))
 }
 
-fn decode_claim(mut body: Json) -> Result<Claim, Problem> {
+fn decode_claim(body: &[u8]) -> Result<Claim, Problem> {
+    let mut body = parse_with_signals(body, &SIGNALS, 0)?;
     // rapidsnark writes null for a circuit without public signals.
     for name in SIGNALS {
         if let Json::Object(fields) = &mut body
@@ -417,10 +422,9 @@ fn in_order(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::request::parse;
 
     fn refusal(body: &str) -> String {
-        let claim = decode_claim(parse(body.as_bytes()).unwrap());
+        let claim = decode_claim(body.as_bytes());
         claim.err().map(|error| error.to_string()).unwrap_or_default()
     }
 
@@ -432,7 +436,7 @@ mod tests {
     fn the_object_and_the_array_of_inputs_are_taken() {
         let proof = "ab".repeat(192);
         assert_eq!(refusal(&body(&proof, r#"{"merkle_root":"0x1"}"#)), "");
-        assert_eq!(refusal(&body(&proof, r#"["0x1", "1", 1]"#)), "");
+        assert_eq!(refusal(&body(&proof, r#"["0x1", "1", 1, 1.0, 1e30]"#)), "");
         let list =
             |count| format!("[{}]", vec![format!("\"{}\"", "1".repeat(76)); count].join(","));
         assert_eq!(refusal(&body(&proof, &list(SIGNALS_MAX))), "");
@@ -445,11 +449,10 @@ mod tests {
         let with_inputs = |inputs: &str| refusal(&body(&proof, inputs));
         assert_eq!(with_inputs("7"), "public_inputs: expected an object or an array, got a number");
         assert!(with_inputs("[\"1f\"]").starts_with("public_inputs[0]: must be a decimal number"));
-        assert!(with_inputs("[1e30]").starts_with("public_inputs[0]: expected a string"));
-        assert_eq!(
-            with_inputs(r#"{"merkle_root":"0xg"}"#),
-            "public_inputs.merkle_root: character 1 after 0x is not a hex digit"
-        );
+        assert!(with_inputs("[1.5]").starts_with("public_inputs[0]: must be a decimal number"));
+        let named = with_inputs(r#"{"merkle_root":"0xg"}"#);
+        assert!(named.starts_with("public_inputs.merkle_root: must be a decimal number"));
+        assert!(with_inputs(r#"{"a":1,"a":2}"#).contains("occurs twice"));
         assert_eq!(
             with_inputs(r#"[], "publicSignals": []"#),
             "publicSignals: does not go with `public_inputs`"

@@ -29,7 +29,7 @@ fn table(circuits: &[CircuitDocument]) -> Markup {
     html! {
         table {
             thead { tr {
-                th { "Circuit" } th { "Curve" } th.number.wide { "Constraints" } th { "Key" }
+                th { "Circuit" } th { "Curve" } th.number.wide { "Constraints" } th { "Key origin" }
             } }
             tbody { @for circuit in circuits { tr {
                 td {
@@ -55,7 +55,6 @@ fn key(circuit: &CircuitDocument) -> Markup {
         (Some(origin), _) if origin == KeyOrigin::Dev.as_str() => {
             html! { span.tag.wait { "dev" } " made by one machine" }
         }
-        (Some(origin), _) if origin == KeyOrigin::Ceremony.as_str() => html! { "from a ceremony" },
         (Some(origin), _) => html! { (origin) },
         (None, Some(percent)) => html! { span.quiet { (percent) " % made" } },
         (None, None) => html! { span.quiet { "made with the first task" } },
@@ -158,7 +157,7 @@ fn facts(circuit: &CircuitDocument) -> Markup {
         section #key {
             .head { h2 { "Details" } }
             dl.facts {
-                dt { "Origin of key" }
+                dt { "Key origin" }
                 dd { (key(circuit)) @for it in &circuit.warnings { p.more { (sentence(it)) "." } } }
                 @if let Some(digest) = &circuit.verifying_key {
                     dt { "Verifying key" } dd { (value(digest)) }

@@ -18,7 +18,7 @@ pub(super) fn section(
             .head { h2 { "History" } }
             table {
                 thead { tr {
-                    th { "Version" } th { "Since" } th.wide { "Verifying key" } th { "Origin" }
+                    th { "Version" } th { "Since" } th.wide { "Verifying key" } th { "Key origin" }
                     th { "State" }
                 } }
                 tbody { @for entry in history { (row(entry, now)) } }

@@ -113,7 +113,7 @@ fn waiting(history: &History, are_all_paused: bool) -> Markup {
                 @for queue in queues.iter().take(ROWS_MAX) { li { (row(queue)) } }
                 (rest(hidden, "In the queues of other circuits"))
                 (rest(all.saturating_sub(queued), "Another attempt, after a failure"))
-                @if all == 0 { li.empty { "Nothing waits." } }
+                @if all == 0 { li.empty { "The queue is empty." } }
             }
         }
     }

@@ -209,7 +209,7 @@ pub(crate) async fn read_empty_body(
     }
 }
 
-fn check_content_type(request: &HttpRequest) -> Result<(), Problem> {
+pub(crate) fn check_content_type(request: &HttpRequest) -> Result<(), Problem> {
     let refuse = |detail: &str| Err(Problem::new(ProblemCode::UnsupportedMediaType, detail));
     let header = |name| request.headers().get(name).map(|value| value.to_str().unwrap_or_default());
     match header(CONTENT_ENCODING) {

@@ -6,6 +6,7 @@
 //! limits nesting to 128. A body may hold secrets, so neither errors nor `Debug` show a value.
 
 use crate::problem::{Problem, ProblemCode};
+use serde::Deserialize as _;
 use serde::de::{DeserializeSeed, Deserializer, Error as _, MapAccess, SeqAccess, Visitor};
 use serde_json::value::RawValue;
 use std::cell::Cell;
@@ -53,14 +54,34 @@ pub(crate) fn parse_verbatim(
     key: &'static str,
     depth: usize,
 ) -> Result<Json, JsonError> {
-    parse_with(bytes, Some((key, depth)))
+    parse_with(bytes, Some(Kept { keys: &[key], depth, text_depth: depth + 1 }))
 }
 
-fn parse_with(bytes: &[u8], verbatim: Option<(&'static str, usize)>) -> Result<Json, JsonError> {
+/// Like [`parse_verbatim`], for each element of the arrays or objects under these keys. This is for
+/// public signals, whose numbers a tree would round.
+pub(crate) fn parse_with_signals(
+    bytes: &[u8],
+    keys: &[&str],
+    depth: usize,
+) -> Result<Json, JsonError> {
+    parse_with(bytes, Some(Kept { keys, depth, text_depth: depth + 2 }))
+}
+
+/// The values that stay text.
+#[derive(Clone, Copy)]
+struct Kept<'c> {
+    keys: &'c [&'c str],
+    /// The depth of the objects with these keys.
+    depth: usize,
+    /// The depth of the values.
+    text_depth: usize,
+}
+
+fn parse_with(bytes: &[u8], kept: Option<Kept<'_>>) -> Result<Json, JsonError> {
     let text = text_of(bytes)?;
     let left = Cell::new(VALUES_MAX);
     let mut reader = serde_json::Deserializer::from_str(&text);
-    let reading = Reading { left: &left, depth: 0, verbatim };
+    let reading = Reading { left: &left, depth: 0, kept, text_depth: None };
     let json = reading.deserialize(&mut reader).map_err(|error| malformed(&error))?;
     reader.end().map_err(|error| malformed(&error))?;
     Ok(json)
@@ -82,7 +103,9 @@ fn malformed(error: &serde_json::Error) -> JsonError {
 struct Reading<'c> {
     left: &'c Cell<u32>,
     depth: usize,
-    verbatim: Option<(&'static str, usize)>,
+    kept: Option<Kept<'c>>,
+    /// Set below one of the kept keys.
+    text_depth: Option<usize>,
 }
 
 impl<'de> DeserializeSeed<'de> for Reading<'_> {
@@ -90,13 +113,24 @@ impl<'de> DeserializeSeed<'de> for Reading<'_> {
 
     fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Json, D::Error> {
         self.charge(1)?;
-        deserializer.deserialize_any(self)
+        if self.text_depth != Some(self.depth) {
+            return deserializer.deserialize_any(self);
+        }
+        Ok(match <&RawValue>::deserialize(deserializer)?.get() {
+            "null" => Json::Null,
+            text => Json::Verbatim(Zeroizing::new(text.as_bytes().to_vec())),
+        })
     }
 }
 
 impl Reading<'_> {
     const fn inner(self) -> Self {
         Self { depth: self.depth + 1, ..self }
+    }
+
+    fn under(self, key: &str) -> Self {
+        let kept = self.kept.filter(|kept| kept.depth == self.depth && kept.keys.contains(&key));
+        Self { text_depth: kept.map(|kept| kept.text_depth).or(self.text_depth), ..self.inner() }
     }
 
     fn charge<E: serde::de::Error>(self, values: u32) -> Result<(), E> {
@@ -160,14 +194,7 @@ impl<'de> Visitor<'de> for Reading<'_> {
         self.charge(VALUES_PER_OBJECT)?;
         let mut object = BTreeMap::new();
         while let Some(key) = entries.next_key::<String>()? {
-            let value = if self.verbatim == Some((key.as_str(), self.depth)) {
-                match entries.next_value::<&RawValue>()?.get() {
-                    "null" => Json::Null,
-                    text => Json::Verbatim(Zeroizing::new(text.as_bytes().to_vec())),
-                }
-            } else {
-                entries.next_value_seed(self.inner())?
-            };
+            let value = entries.next_value_seed(self.under(&key))?;
             if object.contains_key(&key) {
                 let shown = shown_key(&key)
                     .map_or_else(|| "a key".to_owned(), |key| format!("key `{key}`"));

@@ -1,7 +1,7 @@
-//! The second half of `zkpnet demo`: adds a circuit of circom from its `.wasm` and `.zkey`, as a
+//! The first half of `zkpnet demo`: adds a circuit of circom from its `.wasm` and `.zkey`, as a
 //! user does, proves it, and checks the proof.
 
-use super::{PROOF_LIMIT, text};
+use super::{prove, text};
 use anyhow::{Context as _, ensure};
 use serde_json::{Value, json};
 use std::io::Cursor;
@@ -12,27 +12,25 @@ use zkpnet_export::snarkjs;
 use zkpnet_groth16::circom::{Proof, Verifier};
 
 const NAME: &str = "demo-age-check";
-const WASM: &[u8] = include_bytes!("../../../tests/fixtures/circom/bn128/age_check/own.wasm");
-const ZKEY: &[u8] = include_bytes!("../../../tests/fixtures/circom/bn128/age_check/circuit.zkey");
+const WASM: &[u8] = include_bytes!("../../../docs/examples/age-check/own.wasm");
+const ZKEY: &[u8] = include_bytes!("../../../docs/examples/age-check/circuit.zkey");
 /// The circuit's public signals, in the order of the proof.
 const SIGNALS: [&str; 3] = ["commitment", "today", "years"];
 
 pub(super) fn tell(client: &Client) -> anyhow::Result<()> {
-    println!("\n6. Adding a circom circuit on BN254 from two files, a .wasm and a .zkey ...");
+    println!("2. Adding a circom circuit on BN254 from two files, a .wasm and a .zkey ...");
     add_small_circuit(client, NAME, WASM, ZKEY)?;
     println!("   Added as {NAME}. Its key is for tests only: anyone can forge proofs with it.\n");
 
-    println!("7. Proving that I am at least 18 years old, without revealing my date of birth ...");
+    println!("3. Proving that I am at least 18 years old, without revealing my date of birth ...");
     let inputs = json!({
         "birth": [2004, 2, 29], "salt": "314159265358979323846264338327950288419",
         "today": 20_261_217, "years": 18,
     });
     let path = format!("/api/v1/circuits/{NAME}/prove");
-    let submitted = client.post(&path, &[], &json!({"inputs": inputs}))?;
-    let path = format!("/api/v1/tasks/{}", text(&submitted, "task_id")?);
-    let task = client.get(&format!("{path}?wait={}s", PROOF_LIMIT.as_secs()), PROOF_LIMIT)?;
-    ensure!(text(&task, "status")? == "completed", "the task did not complete: {task}");
-    let files = client.get(&format!("{path}/proof?format=snarkjs"), Duration::ZERO)?;
+    let task = prove(client, &path, &json!({"inputs": inputs}))?;
+    let path = format!("/api/v1/tasks/{}/proof?format=snarkjs", text(&task, "task_id")?);
+    let files = client.get(&path, Duration::ZERO)?;
     let file = |name: &str| files.get(name).with_context(|| format!("the response has no {name}"));
     let (proof, public) = (file("proof")?, file("public_signals")?);
     for (name, value) in SIGNALS.iter().zip(public.as_array().into_iter().flatten()) {

@@ -69,7 +69,10 @@ fn a_key_with_any_of_the_other_files_is_a_whole_circuit_on_both_curves() {
             let (name, has) = (format!("{name}-{curve}"), |file| others.contains(&file));
             let files: Vec<_> = others.iter().copied().chain(["circuit.zkey"]).map(file).collect();
             let added = succeeded(&mut add_files(client, &name, &files));
-            assert!(added.contains("408 constraints") && added.contains("key imported"), "{added}");
+            assert!(
+                added.contains("408 constraints") && added.contains("key origin imported"),
+                "{added}"
+            );
             let inputs = file(if has("own.wasm") { "input.json" } else { "circuit.wtns" });
             let proved = proves(client, &name, &inputs, &file(""));
             match has("circuit.sym") {
@@ -145,9 +148,9 @@ fn a_key_with_a_public_secret_works_only_on_request_and_as_a_dev_key() {
             assert!(said.contains("beacon") && said.contains("--allow-test-key"), "{said}");
         }
         let mut allowed = add_files(client, &format!("beacon-{curve}"), &beacon);
-        assert!(succeeded(allowed.arg("--allow-test-key")).contains("key dev"));
+        assert!(succeeded(allowed.arg("--allow-test-key")).contains("key origin dev"));
         let sound = [ceremony(".zkey"), ceremony(".r1cs"), ceremony(".ptau")];
-        for (count, origin) in [(1, "key imported"), (3, "key ceremony")] {
+        for (count, origin) in [(1, "key origin imported"), (3, "key origin ceremony")] {
             let mut add = add_files(client, &format!("sound-{count}-{curve}"), &sound[..count]);
             assert!(succeeded(add.arg("--allow-test-key")).contains(origin));
         }
@@ -156,7 +159,7 @@ fn a_key_with_a_public_secret_works_only_on_request_and_as_a_dev_key() {
         let files = [test_key, age_check(curve, "own.wasm")];
         assert!(refusal(client, &files).contains("no phase-2 contribution"));
         let added = succeeded(add_files(client, curve, &files).arg("--allow-test-key"));
-        assert!(added.contains("key dev") && added.contains("forge"), "{added}");
+        assert!(added.contains("key origin dev") && added.contains("forge"), "{added}");
         let proved = task(&prove(client, curve, &age_check(curve, "input.json")));
         let (proof, public_inputs) = (&proved["proof"], &proved["public_inputs"]);
         let body = json!({"circuit": curve, "proof": proof, "public_inputs": public_inputs});

@@ -20,10 +20,10 @@ fn a_cluster_makes_a_key_only_on_request() {
     says(client, 1, &add, &["zkey: is missing", "--dev-key"]);
     assert_eq!(client.get("/api/v1/circuits/square").unwrap().status, 404);
     says(client, 2, &format!("{add} --dev-key honest.zkey"), &["honest.zkey"]);
-    says(client, 0, &format!("{add} --dev-key"), &["key dev"]);
+    says(client, 0, &format!("{add} --dev-key"), &["key origin dev"]);
     // A deployment that repeats its command from before the flag makes no key.
     let made = key_of(client, "square");
-    says(client, 0, &add, &["key dev"]);
+    says(client, 0, &add, &["key origin dev"]);
     assert_eq!(key_of(client, "square"), made);
 }
 
@@ -32,7 +32,7 @@ fn a_replacement_neither_drops_a_better_key_unasked_nor_keeps_it_silently() {
     let folder = tempfile::tempdir().unwrap();
     let node = DevNode::start(&folder.path().join("data"), &[]);
     let client = &node.client;
-    says(client, 0, "circuit add square.r1cs honest.zkey", &["key imported"]);
+    says(client, 0, "circuit add square.r1cs honest.zkey", &["key origin imported"]);
     let key = key_of(client, "square");
     let release = folder.path().join("release");
     fs::create_dir(&release).unwrap();
@@ -48,9 +48,9 @@ fn a_replacement_neither_drops_a_better_key_unasked_nor_keeps_it_silently() {
         says(client, code, &format!("circuit add --name square --replace {rest}"), &[reason]);
         assert_eq!(key_of(client, "square"), key, "{rest}");
     }
-    says(client, 0, "circuit add --name square --replace sum.r1cs --dev-key", &["key dev"]);
+    says(client, 0, "circuit add --name square --replace sum.r1cs --dev-key", &["key origin dev"]);
     // One development key is as good as another.
-    says(client, 0, "circuit add --name square --replace square.r1cs", &["key dev"]);
+    says(client, 0, "circuit add --name square --replace square.r1cs", &["key origin dev"]);
 }
 
 #[test]
@@ -58,7 +58,7 @@ fn every_way_to_a_contract_for_a_dev_key_needs_the_flag() {
     let folder = tempfile::tempdir().unwrap();
     let node = DevNode::start(&folder.path().join("data"), &[]);
     let client = &node.client;
-    says(client, 0, "circuit add square.r1cs", &["key dev"]);
+    says(client, 0, "circuit add square.r1cs", &["key origin dev"]);
     let task = submit(client, "square", &fixture("trust/square.wtns"));
     proved(client, &task);
     let mut paths = vec![

@@ -49,7 +49,7 @@ fn a_file_without_its_extension_is_known_by_its_first_bytes() {
     assert_eq!(shown["files"], json!(["r1cs", "wasm", "sym", "zkey"]));
     let square =
         ["square.ptau", "honest.zkey", "square.r1cs"].map(|it| renamed(fixture("trust").join(it)));
-    assert!(succeeded(&mut add_files(client, "square", &square)).contains("key ceremony"));
+    assert!(succeeded(&mut add_files(client, "square", &square)).contains("key origin ceremony"));
 
     for (content, kind) in [("{}", "extra is JSON"), ("\u{1}\u{2}", "extra is of an unknown kind")]
     {

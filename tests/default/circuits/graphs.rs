@@ -80,6 +80,13 @@ fn the_commands_take_a_graph_in_place_of_the_wasm() {
     let said = run(1, &["g16f".as_ref(), &age("bad_input.json"), graph, &age("circuit.zkey")]);
     assert!(said.contains("does not satisfy") && !folder.path().join("proof.json").exists());
     run(0, &["g16f".as_ref(), &age("input.json"), graph, &age("circuit.zkey")]);
+
+    let mut simplified = age_graph();
+    simplified.wires.pop();
+    fs::write(folder.path().join(graph), simplified.file(2)).unwrap();
+    let said = run(1, &["g16f".as_ref(), &age("input.json"), graph, &age("circuit.zkey")]);
+    assert!(said.contains("it has 407 wires, and the key 408"), "{said}");
+    assert!(said.contains("`build-circuit --O1`"), "{said}");
 }
 
 #[test]
@@ -112,7 +119,9 @@ fn zerokits_key_and_graph_prove_in_a_cluster_for_the_verifier_of_arkworks() {
     let arkzkey = published.join("rln_final.arkzkey");
     succeeded(zkpnet().args(["zkey", "convert"]).arg(&arkzkey).arg(lab.path("rln.zkey")));
     let mut add = add_files(&client, "rln", &[lab.path("rln.zkey"), published.join("graph.bin")]);
-    assert!(succeeded(add.arg("--token-file").arg(lab.path("token"))).contains("key imported"));
+    assert!(
+        succeeded(add.arg("--token-file").arg(lab.path("token"))).contains("key origin imported")
+    );
 
     let message = |number: u32| {
         let inputs = json!({

@@ -107,10 +107,10 @@ fn a_circuit_of_either_curve_is_added_proved_and_accepted_elsewhere() {
         let zkey = age_check(fixture, "circuit.zkey");
         let imported =
             succeeded(&mut add(client, &format!("imported-{curve}"), fixture, Some(&zkey)));
-        assert!(imported.contains(curve) && imported.contains("key imported"), "{imported}");
+        assert!(imported.contains(curve) && imported.contains("key origin imported"), "{imported}");
         // Without a key, the service makes one.
         let made = succeeded(&mut add(client, &format!("made-{curve}"), fixture, None));
-        assert!(made.contains("key dev") && made.contains("can forge proofs"), "{made}");
+        assert!(made.contains("key origin dev") && made.contains("can forge proofs"), "{made}");
         for origin in ["imported", "made"] {
             let name = format!("{origin}-{curve}");
             let input = age_check(fixture, "input.json");
@@ -265,7 +265,7 @@ fn a_service_that_demands_a_ceremony_accepts_tasks_only_for_checked_keys() {
     };
     said_with(1, &add("other.ptau"));
     let said = said_with(0, &add("powers.ptau"));
-    assert!(said.contains("key ceremony") && !said.contains("warning"), "{said}");
+    assert!(said.contains("key origin ceremony") && !said.contains("warning"), "{said}");
     let listed = client.get("/api/v1/circuits").unwrap().body;
     for (name, is_refused) in [("imported", true), ("merkle-poseidon-4", true), ("checked", false)]
     {
@@ -631,7 +631,7 @@ fn another_coordinator_makes_the_key_if_the_leader_is_killed_while_it_does() {
     coordinators[leader].take().unwrap().kill();
 
     assert!(adding.wait(LIMIT).success(), "{}", adding.said());
-    assert!(adding.said().contains("key dev"), "{}", adding.said());
+    assert!(adding.said().contains("key origin dev"), "{}", adding.said());
     let _worker = lab.worker(&places);
     proved(&client, submitted["task_id"].as_str().unwrap());
 }

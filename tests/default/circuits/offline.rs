@@ -10,6 +10,7 @@ mod moving;
 mod options;
 mod planted_points;
 mod prepared;
+mod proof_files;
 mod rapidsnark;
 mod released;
 mod replacing;

@@ -51,15 +51,20 @@ fn a_key_that_may_be_forgeable_proves_as_imported_and_says_why() {
         let add = format!("circuit add --name {ptau} square.r1cs {key}.zkey {ptau}.ptau");
         for line in [&add, &add, &format!("circuit check {ptau}"), &format!("circuit show {ptau}")]
         {
-            says(client, 0, line, &["key imported", reason]);
+            says(client, 0, line, &["key origin imported", reason]);
         }
         says(client, 0, &format!("task prove {ptau} square.wtns --wait 60s"), &["completed"]);
     }
-    says(client, 0, "circuit add --name planted square.r1cs planted.zkey", &["key imported"]);
-    says(client, 1, "circuit check planted --ptau square.ptau", &["key dev", "list H"]);
-    says(client, 0, "circuit check planted", &["key dev", "list H"]);
-    says(client, 0, "circuit add --name made square.r1cs", &["key dev"]);
-    says(client, 0, "circuit check made", &["key dev"]);
+    says(
+        client,
+        0,
+        "circuit add --name planted square.r1cs planted.zkey",
+        &["key origin imported"],
+    );
+    says(client, 1, "circuit check planted --ptau square.ptau", &["key origin dev", "list H"]);
+    says(client, 0, "circuit check planted", &["key origin dev", "list H"]);
+    says(client, 0, "circuit add --name made square.r1cs", &["key origin dev"]);
+    says(client, 0, "circuit check made", &["key origin dev"]);
 }
 
 #[test]
@@ -73,7 +78,8 @@ fn a_beacon_above_the_bound_gives_imported_and_a_warning() {
     let slow = folder.path().join("slow.ptau");
     std::fs::write(&slow, ptau).unwrap();
     let files = format!("{sound}/circuit.r1cs {} {sound}/circuit.zkey", word(&slow));
-    for (command, verdict) in [("circuit add", "key imported"), ("zkey verify", "ZKey Ok!")] {
+    for (command, verdict) in [("circuit add", "key origin imported"), ("zkey verify", "ZKey Ok!")]
+    {
         says(&node.client, 0, &format!("{command} {files}"), &[verdict, "more than 2^26 hashes"]);
     }
 }
@@ -84,8 +90,8 @@ fn a_refused_key_verifies_nothing_replaces_nothing_and_is_shown() {
     let folder = tempfile::tempdir().unwrap();
     let node = DevNode::start(folder.path(), &[REQUIRE]);
     let client = &node.client;
-    says(client, 0, "circuit add --name good square.r1cs honest.zkey", &["key imported"]);
-    says(client, 0, "circuit check good --ptau square.ptau", &["key ceremony"]);
+    says(client, 0, "circuit add --name good square.r1cs honest.zkey", &["key origin imported"]);
+    says(client, 0, "circuit check good --ptau square.ptau", &["key origin ceremony"]);
     // The header names another ceremony, so the record does not follow from it.
     let (mut ptau, damaged) =
         (std::fs::read(fixture("trust/square.ptau")).unwrap(), folder.path().join("ptau"));
@@ -123,7 +129,7 @@ fn a_refused_key_verifies_nothing_replaces_nothing_and_is_shown() {
         );
     }
     // A second circuit with the same key must not stand in for the first.
-    says(client, 0, "circuit add --name copy square.r1cs honest.zkey", &["key imported"]);
+    says(client, 0, "circuit add --name copy square.r1cs honest.zkey", &["key origin imported"]);
     assert_eq!(verify_forgery(client, json!({"circuit": "good"})).body["valid"], false);
     assert_eq!(verify_forgery(client, json!({"circuit": "copy"})).body["code"], "key_not_accepted");
 
@@ -170,7 +176,7 @@ fn an_open_task_is_not_proved_with_a_key_that_is_refused_by_then() {
             &[expected],
         )
     };
-    as_operator(0, "circuit add --name square square.r1cs honest.zkey", "key imported");
+    as_operator(0, "circuit add --name square square.r1cs honest.zkey", "key origin imported");
     let open = task(&run(client, "task prove square square.wtns --output json"))["task_id"].take();
     coordinator.kill();
     let _coordinator =
@@ -186,7 +192,7 @@ fn an_open_task_is_not_proved_with_a_key_that_is_refused_by_then() {
     });
     assert_eq!(failed["error_code"], "circuit_unusable");
     assert!(failed["error"].to_string().contains("keys.require"), "{failed}");
-    as_operator(0, "circuit check square --ptau square.ptau", "key ceremony");
+    as_operator(0, "circuit check square --ptau square.ptau", "key origin ceremony");
     let again = task(&run(client, &format!("task retry {open} --output json")));
     proved(client, again["task_id"].as_str().unwrap());
 }
@@ -215,12 +221,16 @@ fn stored_keys_keep_proving_until_one_command_gives_them_their_origins() {
         &["spare point", "no-record:latest is unchanged", "1, weaker origin: 1, not checked: 1"],
     );
     let add = "circuit add --name no-record square.r1cs known-powers.zkey no-record.ptau";
-    says(client, 0, add, &["key ceremony", "circuit check"]);
+    says(client, 0, add, &["key origin ceremony", "circuit check"]);
     says(client, 1, "circuit replace-key no-record --zkey planted.zkey", &["it cannot be checked"]);
     let other = "circuit add --name no-record --replace square.r1cs planted.zkey";
     says(client, 1, other, &["it cannot be checked"]);
-    let same =
-        says(client, 0, &format!("{add} --replace"), &["key imported", "records no contribution"]);
+    let same = says(
+        client,
+        0,
+        &format!("{add} --replace"),
+        &["key origin imported", "records no contribution"],
+    );
     assert!(!same.contains("it cannot be checked"), "{same}");
     node.kill();
 
@@ -232,7 +242,7 @@ fn stored_keys_keep_proving_until_one_command_gives_them_their_origins() {
     let origins =
         ["erased", "no-record", "prepared"].map(|it| shown(client, it)["key_origin"].take());
     assert_eq!(origins, ["imported", "imported", "ceremony"]);
-    let said = says(client, 0, "circuit show prepared", &["key ceremony", "included"]);
+    let said = says(client, 0, "circuit show prepared", &["key origin ceremony", "included"]);
     assert!(!said.contains("warning"), "{said}");
     assert_eq!(verify_forgery(client, json!({"circuit": "erased"})).status, 409);
 }
@@ -245,9 +255,9 @@ fn a_key_whose_delta_is_tau_loses_the_origin_that_a_release_recorded() {
     succeeded(Command::new("tar").arg("xzf").arg(stored).current_dir(folder.path()));
     let node = DevNode::start(folder.path(), &[]);
     let (client, reason) = (&node.client, "repeats a secret of the .ptau file");
-    says(client, 0, "circuit show repeated", &["key ceremony"]);
-    says(client, 1, "circuit check repeated --ptau repeated.ptau", &["key dev", reason]);
+    says(client, 0, "circuit show repeated", &["key origin ceremony"]);
+    says(client, 1, "circuit check repeated --ptau repeated.ptau", &["key origin dev", reason]);
     let add = "circuit add --name new square.r1cs repeated.zkey repeated.ptau";
     says(client, 1, add, &[reason]);
-    says(client, 0, &format!("{add} --allow-test-key"), &["key dev"]);
+    says(client, 0, &format!("{add} --allow-test-key"), &["key origin dev"]);
 }

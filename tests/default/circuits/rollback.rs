@@ -24,7 +24,7 @@ fn a_replacement_names_both_keys_and_one_command_undoes_it() {
     let folder = tempfile::tempdir().unwrap();
     let node = DevNode::start(folder.path(), &[]);
     let client = &node.client;
-    says(client, 0, "circuit add square.r1cs honest.zkey square.ptau", &["key ceremony"]);
+    says(client, 0, "circuit add square.r1cs honest.zkey square.ptau", &["key origin ceremony"]);
     says(client, 1, "circuit rollback square", &["no previous version"]);
     let first = shown(client, "square");
     let version = text(&first["version"]);
@@ -82,15 +82,15 @@ fn going_back_needs_consent_for_a_development_key_and_never_restores_a_withdrawn
     let folder = tempfile::tempdir().unwrap();
     let node = DevNode::start(folder.path(), &[]);
     let client = &node.client;
-    says(client, 0, "circuit add --name square sum.r1cs", &["key dev"]);
+    says(client, 0, "circuit add --name square sum.r1cs", &["key origin dev"]);
     let made = shown(client, "square");
-    says(client, 0, "circuit add square.r1cs honest.zkey --replace", &["key imported"]);
+    says(client, 0, "circuit add square.r1cs honest.zkey --replace", &["key origin imported"]);
     says(client, 1, "circuit rollback square", &["409", "--dev-key"]);
     says(client, 0, "circuit replace-key square --zkey erased.zkey", &[]);
     assert_eq!(states(client), ["current", "withdrawn", "kept"]);
     says(client, 1, "circuit rollback square --dev-key", &["withdrawn", "--to"]);
     let back = format!("circuit rollback square --dev-key --to {}", text(&made["version"]));
-    says(client, 0, &back, &["key dev"]);
+    says(client, 0, &back, &["key origin dev"]);
     says(client, 0, &back, &["has this version already"]);
     assert_eq!(shown(client, "square")["verifying_key"], made["verifying_key"]);
 }
@@ -100,8 +100,13 @@ fn going_back_obeys_keys_require() {
     let folder = tempfile::tempdir().unwrap();
     let node = DevNode::start(folder.path(), &[("ZKPNET_KEYS__REQUIRE", "ceremony")]);
     let client = &node.client;
-    says(client, 0, "circuit add square.r1cs erased.zkey", &["key imported"]);
-    says(client, 0, "circuit add square.r1cs honest.zkey square.ptau --replace", &["key ceremony"]);
+    says(client, 0, "circuit add square.r1cs erased.zkey", &["key origin imported"]);
+    says(
+        client,
+        0,
+        "circuit add square.r1cs honest.zkey square.ptau --replace",
+        &["key origin ceremony"],
+    );
     says(client, 1, "circuit rollback square --dev-key", &["key_not_accepted", "`imported`"]);
     assert_eq!(states(client), ["current", "refused"]);
 }

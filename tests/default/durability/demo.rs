@@ -12,7 +12,7 @@ fn the_demo_proves_its_tasks_checks_the_proofs_and_ends_well() {
     let (told, logged) =
         (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
     assert_eq!(output.status.code(), Some(0), "{told}\n{logged}");
-    // The root of the quick start's two leaves, as another implementation computes it
+    // The root of the demo's two leaves, as another implementation computes it
     // (tests/fixtures/merkle).
     assert!(
         told.contains("0x5b771c5b9cbcd829df4beff1124104d2b6f05906cb798475c0662658ddc68d18"),
@@ -25,6 +25,8 @@ fn the_demo_proves_its_tasks_checks_the_proofs_and_ends_well() {
     let signals =
         format!("commitment  {}\n   today       20261217\n   years       18\n   Valid:", public[0]);
     assert!(told.contains(&signals) && told.contains("for tests only"), "{told}");
+    assert!(told.find("circom").unwrap() < told.find("built-in").unwrap(), "{told}");
+    assert!(told.ends_with(" dev\n"), "the demo names no next command: {told}");
     assert_eq!(logged, "", "the demo shows log lines");
     assert_eq!(folder.path().read_dir().unwrap().count(), 0, "the demo leaves files");
 }

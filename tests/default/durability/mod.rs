@@ -12,7 +12,6 @@ mod lost_log;
 mod memory;
 mod preauth;
 mod privacy;
-mod recording;
 mod roles;
 mod shutdown;
 mod sign_out;

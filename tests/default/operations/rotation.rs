@@ -3,7 +3,7 @@
 
 use crate::operations::deployment::Deployment;
 use crate::operations::support::lab::{Entrance, Lab, proved, submit_to_leader};
-use crate::operations::support::{DevNode, Process, poll_until, repository, said_with, zkpnet};
+use crate::operations::support::{DevNode, Process, poll_until, said_with, zkpnet};
 use serde_json::Value;
 use std::fs;
 use std::sync::{Arc, Mutex};
@@ -11,36 +11,76 @@ use std::time::Duration;
 use ureq::tls::{PemItem, RootCerts, parse_pem};
 use zkpnet_test_support::Bounded as _;
 use zkpnet_test_support::http::tls_config;
+use zkpnet_test_support::manual_blocks;
+use zkpnet_test_support::programs::write_script;
 
 const RESEALED: &str = "no open task needs the other ones";
 
-/// The scripts below a heading of the manual.
-fn steps(heading: &str) -> Vec<String> {
-    let page = fs::read_to_string(repository().join("docs/rotation.md")).unwrap();
-    let section = page.split("\n## ").find(|section| section.starts_with(heading)).unwrap();
-    let blocks = section.split("```sh\n").skip(1);
-    blocks.map(|rest| rest.split_once("```").unwrap().0.to_owned()).collect()
+/// Stands in for ssh. A host is a folder, and is down if a file with the ending `.down` says so.
+const SSH: &str = r#"host=${1#*@}
+if [ -e "$host.down" ]; then echo "no route to host" >&2; exit 255; fi
+set -- $(echo "${2#zkpnet }" | sed "s,/etc/,$host/etc/,g")
+case $1 in
+    install) "$PROGRAM" "$@" --root "$host" ;;
+    *) [ -e no-nodes ] || ZKPNET_HTTP__HOST=$host "$PROGRAM" "$@" ;;
+esac"#;
+
+/// Runs the manual's command with more options. It must exit with `code`.
+fn follow(deployment: &Deployment, heading: &str, more: &str, code: i32) -> String {
+    let line = manual_blocks("rotation.md", &format!("## {heading}")).concat();
+    let mut command = deployment.command(&format!("{} {more}", &line["zkpnet ".len()..]));
+    fs::create_dir_all(deployment.path("bin")).unwrap();
+    write_script(&deployment.path("bin/ssh"), SSH);
+    let path = format!("{}:{}", deployment.path("bin").display(), std::env::var("PATH").unwrap());
+    command.env("PATH", path).env("PROGRAM", zkpnet().get_program());
+    said_with(code, &command.bounded_output().unwrap())
 }
 
-/// Runs a script of the manual, which must exit with `code`. `more` is added to `config wait`.
-fn follow(deployment: &Deployment, step: &str, code: i32, more: &str) -> String {
-    let shims = r#"zkpnet() { "$0" "$@"; }
-        ssh() (
-            host=${1#*@}
-            case $2 in
-                *install*) $2 --root "$host" ;;
-                *wait*) export ZKPNET_HTTP__HOST=$host; eval "${2/\/etc/$host/etc} $MORE" ;;
-                *) eval "${2/\/etc/$host/etc}" ;;
-            esac
-        )"#;
-    let script = (0..4).fold(steps("Preparation").concat() + step, |script, host| {
-        script.replace(&format!("192.168.1.1{host}"), &deployment.expand(&format!("H{}", host + 1)))
-    });
-    let mut bash = std::process::Command::new("bash");
-    crate::operations::support::without_settings(&mut bash);
-    bash.arg("-ec").arg(format!("{shims}\n{script}")).arg(zkpnet().get_program());
-    bash.current_dir(deployment.path("")).env("XDG_CONFIG_HOME", deployment.path("home"));
-    said_with(code, &bash.env("MORE", more).bounded_output().unwrap())
+#[test]
+#[cfg_attr(windows, ignore = "needs Unix: sh")]
+fn a_rotation_goes_on_after_an_error_and_destroys_no_other_secret() {
+    let deployment = Deployment::new();
+    deployment.run(
+        0,
+        "cluster init --coordinator H1 --coordinator H2 --worker H2 --gateway H2 --out cluster",
+    );
+    let write = |name: &str, text: &str| fs::write(deployment.path(name), text).unwrap();
+    let on_hosts =
+        |name: &str| ["H1", "H2"].map(|host| deployment.read(&format!("{host}/etc/zkp/{name}")));
+    for host in ["H1", "H2"] {
+        deployment.install(host);
+    }
+    write("no-nodes", "");
+    let [old, _] = on_hosts("token");
+    fs::copy(deployment.path("cluster/H1.bundle"), deployment.path("old.bundle")).unwrap();
+
+    write("H2.down", "");
+    let said = follow(&deployment, "The token", "--yes", 1);
+    assert!(said.contains("no route to host") && said.contains("run the same command"), "{said}");
+    let [both, untouched] = on_hosts("token");
+    let new = both.strip_prefix(&old).unwrap();
+    assert!(untouched == old && new.len() > 32 && !said.contains(new.trim()));
+    fs::remove_file(deployment.path("H2.down")).unwrap();
+    // Only consent ends the pause, and no repetition.
+    for _ in 0..2 {
+        assert!(follow(&deployment, "The token", "", 3).contains("--yes"));
+        assert_eq!(on_hosts("token"), [(); 2].map(|()| format!("{new}{old}")));
+    }
+    follow(&deployment, "The token", "--yes", 0);
+    assert_eq!(on_hosts("token"), [new; 2]);
+    assert!(!deployment.path("cluster/rotation-token.json").exists());
+    assert!(deployment.run(2, "install old.bundle --root H1").contains("newer bundle"));
+
+    let [key, _] = on_hosts("data.key");
+    let with_another = format!("{key}{}\n", "ab".repeat(32));
+    write("H1/etc/zkp/data.key", &with_another);
+    assert!(follow(&deployment, "The data key", "", 1).contains("data.key is not the file of"));
+    assert_eq!(on_hosts("data.key"), [&*with_another, &key]);
+    let files = deployment.files("cluster");
+    assert!(files.iter().any(|(name, text)| name.starts_with("data.key.until-") && *text == key));
+
+    write("H1/etc/zkp/tls/ca.pem", &(deployment.read("cluster/ca.pem") + "\n"));
+    assert!(follow(&deployment, "The CA", "--yes", 1).contains("ca.pem is not the file of"));
 }
 
 /// Makes a change, and waits until each process has logged `text` so many more times.
@@ -136,11 +176,6 @@ fn the_manuals_steps_replace_everything_and_fail_no_request() {
         deployment.run(0, &format!("task get {task} --wait 3m"));
     }
     assert!(deployment.run(3, "task list --ca-file ca.pem").contains("current CA"));
-    // The data key's last step alone is refused, and the old key is not deleted.
-    deployment.run(0, "tls data-key --out new.key");
-    fs::copy(deployment.path("cluster/data.key"), deployment.path("old.key")).unwrap();
-    let said = follow(&deployment, &steps("The data key")[2], 1, "--timeout 5s");
-    assert!(said.contains("coordinator.yaml: ") && deployment.path("old.key").exists(), "{said}");
 }
 
 fn rotate(
@@ -149,24 +184,23 @@ fn rotate(
     worker: impl Fn() -> Process,
     update: impl Fn(),
 ) {
-    let take = |all: &[Process], heading: &str, times: &[&[usize]]| {
-        assert_eq!(steps(heading).len(), times.len());
-        for (step, times) in steps(heading).iter().zip(times) {
-            until_logged(all, times, " are in use", || drop(follow(deployment, step, 0, "")));
-            update();
-        }
+    // Each process logs each change of its files.
+    let take = |all: &[Process], heading: &str, more: &str, code: i32, changes: &[usize]| {
+        until_logged(all, changes, " are in use", || drop(follow(deployment, heading, more, code)));
+        update();
     };
-    let coordinators: &[usize] = &[1, 1, 1];
-    take(all, "The data key", &[coordinators; 3]);
+    take(all, "The data key", "", 0, &[3; 3]);
     deployment.run(0, "cluster backup --context cluster/coordinator-1 --out new.zkpbak");
     deployment.run(0, "cluster backup verify new.zkpbak --key-file cluster/data.key");
     all.push(worker());
     deployment.run(0, "task prove first input.json --wait 3m");
-    take(all, "The token", &[coordinators; 3]);
+    take(all, "The token", "", 3, &[2; 3]);
+    take(all, "The token", "--yes", 0, &[1; 3]);
     assert!(deployment.run(1, "task list --token-file token").contains("401"));
+    take(all, "The CA", "", 3, &[1; 5]);
     // Each process has one set of files for HTTPS, and one for the cluster.
-    take(all, "The CA", &[&[1; 5], &[2; 5], &[1; 5]]);
-    take(all, "Certificates", &[&[2, 2, 2, 1, 2]]);
+    take(all, "The CA", "--yes", 0, &[3; 5]);
+    take(all, "Certificates", "", 0, &[2, 2, 2, 1, 2]);
 }
 
 #[test]

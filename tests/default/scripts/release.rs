@@ -39,7 +39,7 @@ const NPM_PACKAGES: [&str; 3] = ["zkpnet-prover", "zkpnet-snarkjs", "zkpnet"];
 /// What a package calls the repository of [`run_in`].
 const REPOSITORY: &str = "git+https://github.com/owner/name.git";
 
-/// Packs stand-ins for npm. The arguments are the checkout, the version, and the files' date and umask.
+/// Packs stand-ins for npm. It takes the checkout, the version, and the files' date and umask.
 const PACK_FOR_NPM: &str = r#"set -e
 umask $4
 mkdir -p package/dist

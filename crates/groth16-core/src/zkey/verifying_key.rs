@@ -94,15 +94,21 @@ pub fn check_key<E: Engine>(key: &VerifyingKey<E>, test_keys: TestKeys) -> Resul
 /// Checks that beta and delta are the same multiples of some generators in both groups. bellman and
 /// arkworks choose these generators at random.
 pub(crate) fn check_ratios<E: Engine>(key: &VerifyingKey<E>) -> Result<(), LoadError> {
-    // This also holds for a key that has neither point in G1.
-    if same_ratio::<E>([key.beta1, key.delta1], [key.beta2, key.delta2]) {
-        return Ok(());
-    }
-    check_generators(key)
+    if has_one_ratio(key) { Ok(()) } else { check_standard_ratios(key) }
 }
 
 /// Checks that beta and delta are the same multiples of the standard generators in both groups.
 pub fn check_generators<E: Engine>(key: &VerifyingKey<E>) -> Result<(), LoadError> {
+    let explain = |error| if has_one_ratio(key) { LoadError::OtherGenerators } else { error };
+    check_standard_ratios(key).map_err(explain)
+}
+
+/// This also holds for a key that has neither point in G1.
+fn has_one_ratio<E: Engine>(key: &VerifyingKey<E>) -> bool {
+    same_ratio::<E>([key.beta1, key.delta1], [key.beta2, key.delta2])
+}
+
+fn check_standard_ratios<E: Engine>(key: &VerifyingKey<E>) -> Result<(), LoadError> {
     let (one1, one2) = (E::G1Affine::generator(), E::G2Affine::generator());
     if !same_ratio::<E>([one1, key.beta1], [one2, key.beta2]) {
         return Err(LoadError::Inconsistent { what: "beta1 and beta2 differ" });

@@ -5,13 +5,14 @@ use super::{BeaconArgs, ContributeKeyArgs, Files, InfoArgs, SetupArgs};
 use super::{VerifyKeyArgs, VerifyKeyCommand, bn254_parts};
 use crate::bak::{Bak, NewFile, contributions_to_key};
 use crate::console::Console;
-use crate::files::{open_constraints, open_key, open_powers, say_unchecked, write_step};
+use crate::files::{open, open_constraints, open_key, open_powers, say_unchecked, write_step};
 use crate::output_file::check_place_for_key;
 use crate::place::{Input, Target};
 use crate::test_keys::admit;
 use crate::{instructions, printable};
 use anyhow::Context as _;
-use zkpnet_circom::{Curve, Ptau, R1csFile, R1csHeader, Zkey};
+use num_bigint::BigUint;
+use zkpnet_circom::{Curve, Ptau, R1csCounts, R1csFile, Zkey};
 use zkpnet_groth16::circom::steps::{Contributor, Secret, StepError};
 use zkpnet_groth16::circom::{KeyCheck, SetupError, TestKeys, check_beacon_work, check_secret};
 use zkpnet_prover::files::Reader;
@@ -92,24 +93,36 @@ impl VerifyKeyArgs {
     }
 }
 
-/// Returns the header, and the number of labels.
-pub(crate) fn info(file: &Input, console: &Console) -> anyhow::Result<(R1csHeader, u64)> {
-    let r1cs = open_constraints(file)?;
-    let header = r1cs.header();
-    let curve = if header.curve == Curve::Bn254 { "bn-128" } else { "bls12-381" };
-    console.say("INFO", &format!("Curve: {curve}"));
+/// Prints the counts of any `.r1cs`, also of one that Groth16 cannot prove.
+pub(crate) fn info(file: &Input, console: &Console) -> anyhow::Result<R1csCounts> {
+    let counts = open("r1cs", file, R1csCounts::read)?;
+    let is_provable = counts.curve().is_some() && !counts.has_custom_gates;
+    let provable = is_provable.then(|| open_constraints(file)).transpose()?;
+    let field = match counts.curve() {
+        Some(Curve::Bn254) => "Curve: bn-128".to_owned(),
+        Some(Curve::Bls12_381) => "Curve: bls12-381".to_owned(),
+        None => format!("Unknown Curve. Prime: {}", BigUint::from_bytes_le(&counts.prime)),
+    };
+    console.say("INFO", &field);
     for (name, count) in [
-        ("Wires", header.wires.into()),
-        ("Constraints", header.constraints.into()),
-        ("Private Inputs", header.private_inputs.into()),
-        ("Public Inputs", header.public_inputs.into()),
-        ("Labels", r1cs.labels()),
-        ("Outputs", header.public_outputs.into()),
+        ("Wires", counts.wires.into()),
+        ("Constraints", counts.constraints.into()),
+        ("Private Inputs", counts.private_inputs.into()),
+        ("Public Inputs", counts.public_inputs.into()),
+        ("Labels", counts.labels),
+        ("Outputs", counts.public_outputs.into()),
     ] {
         console.say("INFO", &format!("# of {name}: {count}"));
     }
-    console.say("INFO", &format!("Power of the .ptau file: {} or more", header.domain().ilog2()));
-    Ok((*header, r1cs.labels()))
+    let verdict = match provable {
+        Some(r1cs) => {
+            format!("Power of the .ptau file: {} or more", r1cs.header().domain().ilog2())
+        }
+        None if counts.has_custom_gates => "Groth16 cannot prove its custom gates.".to_owned(),
+        None => "To prove it, compile it with --prime bn128 or bls12381.".to_owned(),
+    };
+    console.say("INFO", &verdict);
+    Ok(counts)
 }
 
 /// Returns the circuit hash.

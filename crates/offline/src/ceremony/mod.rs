@@ -41,7 +41,8 @@ pub(super) struct NewArgs {
     /// The curve; bn128 is also called bn254
     #[arg(value_parser = CurveParser)]
     curve: Curve,
-    /// The file serves circuits with fewer than 2^POWER constraints; `r1cs info` tells it
+    /// A circuit's constraints and public signals together must be fewer than 2^POWER; `r1cs info`
+    /// tells it
     #[arg(value_parser = clap::value_parser!(u32).range(1..=i64::from(zkpnet_circom::POWER_MAX)))]
     power: u32,
     /// Where to write the file [default: powersOfTau<POWER>_0000.ptau]

@@ -5,7 +5,7 @@ use super::json::Json;
 use super::numbers::decimal;
 use crate::Verdict;
 use crate::console::try_to_say;
-use crate::files::{open, open_constraints};
+use crate::files::open;
 use crate::place::Input;
 use crate::typed_file::read_text;
 use anyhow::{Context as _, Result, ensure};
@@ -13,11 +13,14 @@ use num_bigint::BigUint;
 use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
-use zkpnet_circom::{R1csFile, Sections};
+use zkpnet_circom::{R1csFile, Section, Sections};
 use zkpnet_prover::files::Reader;
 
 /// The section that has the number of each wire's signal.
 const LABELS: u32 = 3;
+/// The sections of custom gates.
+const GATES: u32 = 4;
+const USES_OF_GATES: u32 = 5;
 
 /// The coefficient of each wire.
 type Sum = BTreeMap<u32, BigUint>;
@@ -43,7 +46,9 @@ fn each_constraint(
 }
 
 pub(super) fn write(input: &Input, json: &mut Json<'_>) -> Result<()> {
-    let mut file = open_constraints(input)?;
+    let mut file = open("r1cs", input, R1csFile::open_to_show)?;
+    let mut sections = open("r1cs", input, |file| Sections::open(file, *b"r1cs", &[1]))?;
+    let has_gates = sections.length(GATES) > 0 && sections.length(USES_OF_GATES) > 0;
     let header = *file.header();
     json.member("n8").value(header.curve.scalar_modulus().len())?;
     json.member("prime").value(decimal(header.curve.scalar_modulus()))?;
@@ -53,15 +58,41 @@ pub(super) fn write(input: &Input, json: &mut Json<'_>) -> Result<()> {
     json.member("nPrvInputs").value(header.private_inputs)?;
     json.member("nLabels").value(file.labels())?;
     json.member("nConstraints").value(header.constraints)?;
-    // A file with custom gates does not open.
-    json.member("useCustomGates").value(false)?;
+    json.member("useCustomGates").value(has_gates)?;
     json.member("constraints")
         .array(|json| each_constraint(&mut file, |it| json.list(it, write_sum)))?;
-    let mut sections = open("r1cs", input, |file| Sections::open(file, *b"r1cs", &[1]))?;
     let mut labels = sections.section(LABELS)?;
     json.member("map").list(0..header.wires, |json, _| json.value(labels.u64()?))?;
-    json.member("customGates").array(|_| Ok(()))?;
-    json.member("customGatesUses").array(|_| Ok(()))
+    for (name, number, write_item) in [
+        ("customGates", GATES, write_gate as WriteItem),
+        ("customGatesUses", USES_OF_GATES, write_use),
+    ] {
+        json.member(name).array(|json| {
+            if !has_gates {
+                return Ok(());
+            }
+            let mut section = sections.section(number)?;
+            (0..section.u32()?).try_for_each(|_| json.object(|json| write_item(json, &mut section)))
+        })?;
+    }
+    Ok(())
+}
+
+type WriteItem = fn(&mut Json<'_>, &mut Section<'_, Reader>) -> Result<()>;
+
+fn write_gate(json: &mut Json<'_>, section: &mut Section<'_, Reader>) -> Result<()> {
+    let mut name = Vec::new();
+    while let [byte @ 1..=u8::MAX] = section.bytes()? {
+        name.push(byte);
+    }
+    json.member("templateName").value(String::from_utf8_lossy_owned(name))?;
+    json.member("parameters")
+        .list(0..section.u32()?, |json, _| json.value(decimal(&section.bytes::<32>()?)))
+}
+
+fn write_use(json: &mut Json<'_>, section: &mut Section<'_, Reader>) -> Result<()> {
+    json.member("id").value(section.u32()?)?;
+    json.member("signals").list(0..section.u32()?, |json, _| json.value(section.u64()?))
 }
 
 fn write_sum(json: &mut Json<'_>, sum: Sum) -> Result<()> {
@@ -71,7 +102,7 @@ fn write_sum(json: &mut Json<'_>, sum: Sum) -> Result<()> {
 }
 
 pub(crate) fn print(PrintArgs { r1cs, sym }: &PrintArgs) -> Result<Verdict> {
-    let mut file = open_constraints(&r1cs.into())?;
+    let mut file = open("r1cs", &r1cs.into(), R1csFile::open_to_show)?;
     let sym = sym.clone().unwrap_or_else(|| r1cs.with_extension("sym"));
     let names = names_of_wires(&sym, file.header().wires)?;
     let term = |(wire, coefficient): (u32, BigUint)| {

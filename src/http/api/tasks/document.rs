@@ -3,6 +3,7 @@
 use crate::api::snarkjs::snarkjs_result;
 use crate::request::{RequestId, rfc3339};
 use crate::state::AppState;
+use indexmap::IndexMap;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use zkpnet_actors::coordinator::circuits::CircuitService;
@@ -110,7 +111,7 @@ pub(super) fn submission_document(
 /// A task as an element of a list.
 fn record_document(task: &Task, names: &[String]) -> TaskDocument {
     let spec = catalog::find(task.circuit.as_str());
-    let public_inputs: BTreeMap<_, _> = named_inputs(task, names).into_iter().collect();
+    let public_inputs: IndexMap<_, _> = named_inputs(task, names).into_iter().collect();
     let (error, error_code) = failure(task).unzip();
     let latest = task.attempts.last();
     let started_at = task

@@ -44,7 +44,7 @@ fn an_operator_reads_any_tenants_task_and_changes_none() {
     assert!(shown.contains("/tasks?tenant=seen") && !shown.contains("data-do=\"cancel\""));
     let overview = page(operator, "/").text;
     assert!(overview.contains("/tasks?tenant=seen&amp;status=pending"), "{overview}");
-    assert!(!overview.contains("Nothing is waiting") && !overview.contains("Nothing waits"));
+    assert!(!overview.contains("Nothing is waiting") && !overview.contains("The queue is empty"));
 }
 
 #[test]

@@ -95,7 +95,7 @@ fn powers_that_do_not_suit_the_key_are_refused_before_any_upload() {
     let upload = format!("/api/v1/uploads/{}", digest(&folder.path("key.zkey")));
     let is_uploaded = || node.client.get(&upload).unwrap().body["complete"].as_bool().unwrap();
     assert!(!is_uploaded());
-    folder.says(0, &format!("{add} powersoftau.ptau {server}"), "key ceremony");
+    folder.says(0, &format!("{add} powersoftau.ptau {server}"), "key origin ceremony");
     assert!(is_uploaded());
 }
 

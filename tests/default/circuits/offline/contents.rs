@@ -3,6 +3,7 @@
 use super::ceremony::fixture;
 use super::{Folder, json_in};
 use crate::circuits::{CURVES, age_check, fixtures};
+use serde_json::json;
 use zkpnet_test_support::programs::digest;
 use zkpnet_test_support::system::assert_private;
 
@@ -61,4 +62,71 @@ fn a_failure_names_its_cause_and_keeps_the_old_output() {
         folder.says(1, line, cause);
         assert_eq!(folder.text("old"), " \n");
     }
+}
+
+#[test]
+fn constraints_that_groth16_cannot_prove_are_still_shown() {
+    let folder = Folder::with_circuit("bn128");
+    let plain = std::fs::read(folder.path("circuit.r1cs")).unwrap();
+    let words =
+        |words: &[u32]| words.iter().flat_map(|word| word.to_le_bytes()).collect::<Vec<_>>();
+    // One gate `Cube(3)`, which is used on the wires 1 and 2.
+    let gate = [words(&[4, 45, 0, 1]), b"Cube\0".to_vec(), words(&[1, 3, 0, 0, 0, 0, 0, 0, 0])];
+    let mut gates =
+        [plain.clone(), gate.concat(), words(&[5, 28, 0, 1, 0, 2, 1, 0, 2, 0])].concat();
+    gates[8] += 2;
+    folder.write("gates.r1cs", gates);
+    folder.says(0, "r1cs info gates.r1cs", "# of Constraints: 408");
+    folder.says(0, "r1cs info gates.r1cs", "Groth16 cannot prove its custom gates");
+    folder.ends(0, "r1cs export json gates.r1cs gates.json");
+    let shown = folder.json("gates.json");
+    assert_eq!(shown["useCustomGates"], true);
+    assert_eq!(shown["customGates"], json!([{"templateName": "Cube", "parameters": ["3"]}]));
+    assert_eq!(shown["customGatesUses"], json!([{"id": 0, "signals": [1, 2]}]));
+    folder.copy(&fixture("bn128.ptau"), "pot.ptau");
+    folder.says(1, "groth16 setup gates.r1cs pot.ptau gates.zkey", "has custom gates");
+
+    let goldilocks = [words(&[1, 1, 1, 40, 0, 8, 1, u32::MAX]), words(&[4, 1, 0, 2, 4, 0, 7])];
+    folder.write("other.r1cs", [b"r1cs".to_vec(), goldilocks.concat()].concat());
+    folder.says(0, "r1cs info other.r1cs", "Unknown Curve. Prime: 18446744069414584321");
+    folder.says(0, "r1cs info other.r1cs", "# of Constraints: 7");
+}
+
+#[test]
+fn an_object_for_a_number_is_named_also_without_circoms_table_of_inputs() {
+    let folder = Folder::with_circuit("bn128");
+    for (name, object) in [
+        ("salt", json!({"_hex": "0x5"})),
+        ("birth", json!([{"_hex": "0x7d4"}, {"_hex": "0x2"}, {"_hex": "0x1d"}])),
+    ] {
+        let mut inputs = folder.json("input.json");
+        inputs[name] = object;
+        folder.write("objects.json", inputs.to_string());
+        let line = "wtns calculate circuit.wasm objects.json";
+        folder.says(1, line, &format!("`{name}` is not an integer"));
+    }
+}
+
+#[test]
+#[ignore = "needs circom"]
+fn a_bus_within_a_bus_can_be_a_list_with_circom() {
+    let folder = Folder::new();
+    folder.write(
+        "segment.circom",
+        "pragma circom 2.2.0;
+        bus Point() { signal x; signal y; }
+        bus Line() { Point() from; Point() to; }
+        template Segment() {
+            input Line() line;
+            signal output cross <== line.from.x * line.to.y + 7 * line.from.y + line.to.x;
+        }
+        component main = Segment();",
+    );
+    let mut circom = std::process::Command::new("circom");
+    circom.args(["segment.circom", "--wasm", "--prime", "bn128"]).current_dir(folder.path(""));
+    zkpnet_test_support::succeeded(&mut circom);
+    folder.write("input.json", r#"{"line": {"to": [3, 4], "from": [1, 2]}}"#);
+    folder.ends(0, "wtns calculate segment_js/segment.wasm input.json");
+    folder.ends(0, "wtns export json");
+    assert_eq!(folder.json("witness.json")[1], "21");
 }

@@ -3,7 +3,7 @@
 use super::Folder;
 use super::ceremony::{Tool, node_that_requires_a_ceremony, proves_for_the_exported_key};
 use super::stand_ins::{CIRCOM, Circuit};
-use crate::circuits::{CURVES, DevNode, command, prove};
+use crate::circuits::{CURVES, DevNode, age_check, prove};
 use serde_json::{Value, json};
 use std::path::Path;
 use std::process::Command;
@@ -16,6 +16,7 @@ const CEREMONY: &str = include_str!("../../../../docs/ceremony.md");
 /// The tests' program is not installed, and their nodes do not have port 8080.
 const PROGRAMS: &str = r#"
 zkpnet() { "$PROGRAM" "$@"; }
+cargo() { test "$1 $2 $3" = "run -q --" && shift 3 && zkpnet "$@"; }
 curl() { command curl --noproxy '*' --connect-to "localhost:8080:$ZKPNET_SERVER" "$@"; }
 "#;
 
@@ -39,7 +40,6 @@ pub(super) fn run(node: &DevNode, folder: &Path, blocks: &[&str]) -> String {
     shell.env("PROGRAM", zkpnet().get_program());
     let home = tempfile::tempdir().unwrap();
     shell.env("XDG_CONFIG_HOME", home.path()).env("XDG_CACHE_HOME", home.path());
-    shell.envs([("FIRST_BLOCK", "0x00c0ffee"), ("SECOND_BLOCK", "0x00decade")]);
     succeeded(shell.env("ZKPNET_SERVER", node.client.address()))
 }
 
@@ -50,14 +50,13 @@ fn prove_factors_and_run_a_ceremony(folder: &Folder, (prime, curve): (&str, &str
     let node = DevNode::start(data.path(), &[]);
     let follow = |page, headings: &[&str]| {
         let script: String = headings.iter().flat_map(|heading| blocks(page, heading)).collect();
-        run(&node, &folder.path(""), &[circom, &script.replace("bls12381", prime)])
+        let script = script.replace("bls12381", prime).replace("~/zkpnet-factors", ".");
+        run(&node, &folder.path(""), &[circom, &script])
     };
     let said = follow(QUICK_START, &["Write a circuit", "Prove it"]);
     assert!(said.contains(&format!("factors:latest  {curve}")), "{said}");
-    let response: Value = serde_json::from_str(said.lines().last().unwrap()).unwrap();
-    for task in [folder.json("task.json"), response] {
-        assert_eq!(task["snarkjs"]["publicSignals"], json!(["33"]), "{task}");
-    }
+    assert!(said.ends_with("OK!\n"), "{said}");
+    assert_eq!(folder.json("proof/public.json"), json!(["33"]));
 
     let said = follow(CEREMONY, &["Get a", "Make the", "Verify both", "Add the"]);
     assert!(said.contains("Powers of Tau Ok!") && said.contains("contribution #2 Ben"), "{said}");
@@ -94,37 +93,39 @@ fn the_readme_and_the_quick_start_lead_in_sequence_to_the_files_of_a_proof() {
     let (home, data) = (Folder::new(), tempfile::tempdir().unwrap());
     let node = DevNode::start(data.path(), &[]);
     let checkout = Path::new(env!("CARGO_MANIFEST_DIR"));
-    // The pages copy the example to the home folder.
+    let said = run(&node, checkout, &blocks(README, "A first proof"));
+    let task: Value = serde_json::from_str(said.lines().last().unwrap()).unwrap();
+    let [commitment, today, years] =
+        [0, 1, 2].map(|place| &task["snarkjs"]["publicSignals"][place]);
+    let shown = format!("[{}…\", {today}, {years}]", &commitment.to_string()[..11]);
+    assert!(task["status"] == "completed" && README.contains(&shown), "{shown}: {task}");
+
+    // The page copies the example to the home folder.
     let set_home = format!("export HOME='{}'\n", home.path("").display());
-    let in_checkout = |page: &str, headings: &[&str]| {
-        let mut all = vec![set_home.as_str()];
-        all.extend(headings.iter().flat_map(|heading| blocks(page, heading)));
-        // The test has its own binary, and its own service.
-        all.retain(|block| !block.starts_with("cargo install") && !block.starts_with("zkpnet dev"));
-        run(&node, checkout, &all)
-    };
-    let exported = || {
-        let [proof, public] = ["proof", "public"].map(|name| format!("exported/{name}.json"));
-        let example = |name: &str| home.json(&format!("zkpnet-example/{name}"));
-        assert_eq!(example(&public), example("public.json"));
-        example(&proof)
-    };
-    assert!(in_checkout(README, &["A first proof"]).ends_with("OK!\n"));
-    let first = exported();
-
-    let said = in_checkout(QUICK_START, &["Make a first proof"]);
+    let [first, service] =
+        ["Make a first proof", "Get a proof from"].map(|heading| blocks(QUICK_START, heading));
+    let said = run(&node, checkout, &[&set_home, &first.concat()]);
     assert!(said.contains("OK!") && QUICK_START.contains(said.trim()), "{said}");
-    let service = ["Start the service", "Get a proof from the service"];
-    let said = in_checkout(QUICK_START, &["Make a first proof", service[0], service[1]]);
-    assert!(said.contains("key imported") && said.ends_with("OK!\n"), "{said}");
-    assert_ne!(exported(), first);
+    let said = run(&node, &home.path("zkpnet-example"), &service);
+    let (added, proved) = said.split_once("task_id").unwrap();
+    assert!(QUICK_START.contains(added) && proved.ends_with("OK!\n"), "{said}");
+    let example = |name: &str| home.json(&format!("zkpnet-example/{name}"));
+    assert_eq!(example("exported/public.json"), example("public.json"));
+    assert_ne!(example("exported/proof.json"), example("proof.json"));
+}
 
-    succeeded(&mut command(&node.client, &["circuit", "remove", "age-check"]));
-    std::fs::remove_dir_all(home.path("zkpnet-example")).unwrap();
-    let other_curve = QUICK_START.replace("bn128", "bls12381");
-    let said = in_checkout(&other_curve, &["Make a first proof", service[1]]);
-    assert!(said.contains("age-check:latest  bls12-381") && said.ends_with("OK!\n"), "{said}");
-    assert_eq!(exported()["curve"], "bls12381");
+/// With a proof in the folder, `groth16 verify` would print `OK!` after a failure too.
+#[test]
+fn the_example_is_the_fixture_without_a_proof() {
+    let example = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/examples/age-check");
+    let files: Vec<_> = example.read_dir().unwrap().map(|file| file.unwrap()).collect();
+    assert_eq!(files.len(), 7);
+    for file in files {
+        let name = file.file_name().into_string().unwrap();
+        assert!(!["proof.json", "public.json"].contains(&name.as_str()), "{name}");
+        let [own, fixture] = [file.path(), age_check("bn128", &name)].map(std::fs::read);
+        assert!(own.unwrap() == fixture.unwrap(), "{name} differs from the fixture");
+    }
 }
 
 #[test]
@@ -137,8 +138,6 @@ fn the_ceremonies_for_built_in_circuits_lead_to_the_origin_ceremony() {
     let refusal = said_with(1, &prove(&node.client, "range", &folder.path("input.json")));
     assert!(refusal.contains("409"), "{refusal}");
 
-    run(&node, &here, &blocks(CEREMONY, "Get a"));
-    folder.says(0, "powersoftau verify pot.ptau", "Powers of Tau Ok!");
     run(&node, &here, &blocks(CEREMONY, "Built-in circuits"));
     folder.ends(0, "zkey export verificationkey range.zkey verification_key.json");
     proves_for_the_exported_key(&node.client, &folder, "range", Tool::Zkpnet);

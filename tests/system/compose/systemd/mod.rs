@@ -49,8 +49,7 @@ fn the_manual_leads_from_bare_hosts_to_an_encrypted_cluster_that_survives_reboot
 
 /// Replaces the token, and follows the go-live list.
 fn go_live(deployment: &Deployment) {
-    let steps = ["## Preparation", "## The token"].map(|it| manual::blocks("rotation.md", it));
-    deployment.operator.run(&deployment.addressed(&steps.concat().join("\n")));
+    deployment.operator.run(&(manual::blocks("rotation.md", "## The token").concat() + " --yes"));
     for host in &deployment.hosts[..3] {
         host.run("echo ZKPNET_KEYS__REQUIRE=ceremony >> /etc/zkp/coordinator.env");
         host.run("systemctl restart zkpnet-coordinator");
