@@ -196,7 +196,8 @@ webhooks:
 
 # The prover's threads and memory.
 prover:
-  # Proofs made at the same time. They share all threads. If not set: `threads`.
+  # Proofs made at the same time. One proof uses all threads, and several share them. If not set:
+  # `threads`.
   # slots:
   # Threads for all proofs together. If not set: one per core.
   # threads:

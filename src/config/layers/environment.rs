@@ -39,6 +39,7 @@ const OF_OTHER_INTERFACES: &[&str] = &[
     "SERVER",
     "SIM_SEED",
     "STRICT_INPUTS",
+    "TEST_ROUNDS",
 ];
 
 const COORDINATOR: &str = "COORDINATOR";
