@@ -8,7 +8,7 @@ use crate::problem::Problem;
 use crate::request::Query;
 use crate::state::AppState;
 use actix_web::{HttpRequest, HttpResponse, web};
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::collections::BTreeMap;
 use zkpnet_api::{AuditEntryDocument, FieldChangeDocument};
 use zkpnet_ledger::ObjectKind;
@@ -73,7 +73,7 @@ pub(crate) async fn list(
     Ok(page("Audit", Section::Audit, &viewer, main))
 }
 
-fn form(filters: &Filters, has_tenants: bool) -> Markup {
+fn form(filters: &Filters, has_tenants: bool) -> Html {
     let link = |kind: &str, text: &str| {
         let current = (kind == filters.get("kind")).then_some("true");
         html! { a href=(filters.address("kind", kind)) aria-current=[current] { (text) } }
@@ -100,7 +100,7 @@ fn form(filters: &Filters, has_tenants: bool) -> Markup {
     }
 }
 
-fn row(entry: &AuditEntryDocument, filters: &Filters, has_tenants: bool) -> Markup {
+fn row(entry: &AuditEntryDocument, filters: &Filters, has_tenants: bool) -> Html {
     let time = entry.changed_at.split('.').next().unwrap_or_default().replace('T', " ");
     html! {
         tr {
@@ -125,7 +125,7 @@ fn row(entry: &AuditEntryDocument, filters: &Filters, has_tenants: bool) -> Mark
 }
 
 /// An object that was added or removed has its values on one side only.
-fn change(FieldChangeDocument { field, from, to }: &FieldChangeDocument, action: &str) -> Markup {
+fn change(FieldChangeDocument { field, from, to }: &FieldChangeDocument, action: &str) -> Html {
     let value = |value: Option<&str>| html! { code title=[value] { (value.unwrap_or("none")) } };
     html! {
         span.quiet { (field) } " "

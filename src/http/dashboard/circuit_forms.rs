@@ -1,11 +1,11 @@
 //! The forms that add a circuit and that try one. `script.js` sends them to the API.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use zkpnet_api::{CircuitDocument, InputDocument};
 use zkpnet_builtin::built_in::BuiltIn;
 
 /// The form that adds a circuit. The script collects the files of several choices.
-pub(super) fn add() -> Markup {
+pub(super) fn add() -> Html {
     let checkbox = |name: &str, text: &str| {
         html! { label { input type="checkbox" name=(name); " " (text) } }
     };
@@ -40,7 +40,7 @@ pub(super) fn add() -> Markup {
 }
 
 /// A form that submits a task. `has_generator` says whether the service can compute a witness.
-pub(super) fn try_it(circuit: &CircuitDocument, has_generator: bool) -> Markup {
+pub(super) fn try_it(circuit: &CircuitDocument, has_generator: bool) -> Html {
     let fields = match &circuit.inputs {
         _ if circuit.depth.is_some() => tree(),
         _ if !has_generator => {
@@ -70,7 +70,7 @@ pub(super) fn try_it(circuit: &CircuitDocument, has_generator: bool) -> Markup {
 }
 
 /// The fields, and a place for a whole `input.json`. With text there, the fields are disabled.
-fn or_pasted(fields: Markup) -> Markup {
+fn or_pasted(fields: Html) -> Html {
     html! {
         fieldset { (fields) }
         label.field {
@@ -80,7 +80,7 @@ fn or_pasted(fields: Markup) -> Markup {
     }
 }
 
-fn tree() -> Markup {
+fn tree() -> Html {
     html! {
         label.field {
             (caption("leaves", "secret, numbers in hexadecimal"))
@@ -95,7 +95,7 @@ fn tree() -> Markup {
 }
 
 /// The inputs that users send. The service derives the circuit's own `depth` and `path` from them.
-fn membership() -> Markup {
+fn membership() -> Html {
     html! {
         @for (name, public) in [("scope", true), ("message", true), ("secret", false)] {
             (field(&InputDocument { name: name.to_owned(), dimensions: Vec::new(), public }))
@@ -115,7 +115,7 @@ fn membership() -> Markup {
     }
 }
 
-fn field(input: &InputDocument) -> Markup {
+fn field(input: &InputDocument) -> Html {
     let secrecy = if input.public { "public" } else { "secret" };
     let dimensions: Vec<String> = input.dimensions.iter().map(ToString::to_string).collect();
     html! {
@@ -132,7 +132,7 @@ fn field(input: &InputDocument) -> Markup {
     }
 }
 
-fn caption(name: &str, hint: &str) -> Markup {
+fn caption(name: &str, hint: &str) -> Html {
     html! { span { (name) " " small { (hint) } } }
 }
 

@@ -5,7 +5,7 @@
 
 use super::{Viewer, copy_button};
 use crate::state::AppState;
-use maud::{Markup, html};
+use maud::{Html, html};
 use zkpnet_actors::coordinator::circuits::{is_visible, owner_of};
 use zkpnet_actors::runtime::Party;
 use zkpnet_builtin::built_in::BuiltIn;
@@ -45,7 +45,7 @@ pub(super) fn is_own(id: &CircuitId) -> bool {
 }
 
 /// What a tenant without circuits of its own can do.
-pub(super) fn first_step(viewer: &Viewer) -> Markup {
+pub(super) fn first_step(viewer: &Viewer) -> Html {
     let command = "zkpnet circuit add --name NAME --wasm circuit.wasm --zkey circuit.zkey";
     html! {
         .start {

@@ -14,7 +14,7 @@ use crate::api::formats::{DevKey, contract};
 use crate::problem::{Problem, ProblemCode};
 use crate::state::AppState;
 use actix_web::{HttpRequest, HttpResponse, web};
-use maud::{Markup, html};
+use maud::{Html, html};
 use zkpnet_api::CircuitDocument;
 use zkpnet_builtin::built_in::BuiltIn;
 use zkpnet_export::snarkjs;
@@ -25,7 +25,7 @@ use zkpnet_proof::KeyOrigin;
 const PAGE_CIRCUITS: usize = 50;
 
 /// A table of circuits.
-fn table(circuits: &[CircuitDocument]) -> Markup {
+fn table(circuits: &[CircuitDocument]) -> Html {
     html! {
         table {
             thead { tr {
@@ -50,7 +50,7 @@ fn description(circuit: &CircuitDocument) -> Option<&str> {
 }
 
 /// Where the circuit's key comes from.
-fn key(circuit: &CircuitDocument) -> Markup {
+fn key(circuit: &CircuitDocument) -> Html {
     match (circuit.key_origin.as_deref(), circuit.key_progress) {
         (Some(origin), _) if origin == KeyOrigin::Dev.as_str() => {
             html! { span.tag.wait { "dev" } " made by one machine" }
@@ -152,7 +152,7 @@ pub(crate) async fn one(
 }
 
 /// The circuit's key, version and signals.
-fn facts(circuit: &CircuitDocument) -> Markup {
+fn facts(circuit: &CircuitDocument) -> Html {
     html! {
         section #key {
             .head { h2 { "Details" } }

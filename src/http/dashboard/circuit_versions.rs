@@ -2,7 +2,7 @@
 
 use super::words::{ago, sentence};
 use super::{Viewer, copy_button};
-use maud::{Markup, html};
+use maud::{Html, html};
 use zkpnet_actors::coordinator::circuits::{HistoryEntry, Obstacle};
 use zkpnet_ledger::{Digest, KeyRole, UnixMillis};
 
@@ -11,7 +11,7 @@ pub(super) fn section(
     history: &[HistoryEntry],
     now: UnixMillis,
     viewer: &Viewer,
-) -> Markup {
+) -> Html {
     let previous = history.iter().find(|entry| entry.is_previous && entry.obstacle.is_none());
     html! {
         section #versions {
@@ -37,12 +37,12 @@ pub(super) fn section(
 }
 
 /// The whole digest appears under the pointer.
-fn short(digest: Digest) -> Markup {
+fn short(digest: Digest) -> Html {
     let whole = digest.to_string();
     html! { code title=(whole) { (whole.get(..16).unwrap_or_default()) "…" } }
 }
 
-fn row(entry: &HistoryEntry, now: UnixMillis) -> Markup {
+fn row(entry: &HistoryEntry, now: UnixMillis) -> Html {
     html! {
         tr {
             td { code { (entry.version) } }

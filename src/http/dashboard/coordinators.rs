@@ -1,10 +1,10 @@
 //! The overview's table of coordinators. A single one has no lag, and gets none.
 
 use super::words::number;
-use maud::{Markup, html};
+use maud::{Html, html};
 use zkpnet_actors::coordinator::tasks::{MemberLag, Members};
 
-pub(super) fn section(members: &Members, leader: Option<&str>) -> Markup {
+pub(super) fn section(members: &Members, leader: Option<&str>) -> Html {
     html! {
         @if members.lags.len() > 1 {
             section #coordinators {
@@ -18,7 +18,7 @@ pub(super) fn section(members: &Members, leader: Option<&str>) -> Markup {
     }
 }
 
-fn row(MemberLag { name, entries }: &MemberLag, members: &Members, leader: Option<&str>) -> Markup {
+fn row(MemberLag { name, entries }: &MemberLag, members: &Members, leader: Option<&str>) -> Html {
     let role = match leader {
         Some(leader) if leader == name => "leader",
         _ if members.learners.contains(name) => "learner",

@@ -8,7 +8,7 @@ use super::words::{count, duration, number, sentence};
 use crate::api::health::judge;
 use crate::problem::Problem;
 use crate::state::AppState;
-use maud::{Markup, html};
+use maud::{Html, html};
 use zkpnet_actors::coordinator::tasks::{HealthView, Members};
 use zkpnet_api::HealthStatus;
 use zkpnet_base::finding::Finding;
@@ -86,7 +86,7 @@ pub(super) const fn needs_help(reason: &WaitingFor) -> bool {
     unserved_circuit(reason).is_some()
 }
 
-pub(super) fn section(viewer: &Viewer, history: &History, health: &Health) -> Markup {
+pub(super) fn section(viewer: &Viewer, history: &History, health: &Health) -> Html {
     let Health { view, findings, .. } = health;
     let usage = history.activity.usage;
     let waiting = usage.open_tasks.saturating_sub(usage.running);
@@ -116,7 +116,7 @@ pub(super) fn section(viewer: &Viewer, history: &History, health: &Health) -> Ma
 }
 
 /// Operators also get the remedy and the member, because a gateway hides which one serves the page.
-fn item(viewer: &Viewer, finding: &Finding) -> Markup {
+fn item(viewer: &Viewer, finding: &Finding) -> Html {
     if !viewer.sees_cluster() {
         return html! { li { (finding.detail) } };
     }

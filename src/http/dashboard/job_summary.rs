@@ -1,11 +1,11 @@
 //! The counts above a list of the tasks with one label.
 
 use super::words::{ago, count, number, status_word};
-use maud::{Markup, html};
+use maud::{Html, html};
 use zkpnet_actors::coordinator::tasks::JobCounts;
 use zkpnet_ledger::{TaskStatus, UnixMillis};
 
-pub(super) fn job_summary(counts: &JobCounts, now: UnixMillis) -> Markup {
+pub(super) fn job_summary(counts: &JobCounts, now: UnixMillis) -> Html {
     let present = TaskStatus::ALL.into_iter().filter(|status| counts.of(*status) > 0);
     html! {
         section.job #job aria-label="Tasks with this label" {

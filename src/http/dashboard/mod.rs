@@ -51,7 +51,7 @@ use actix_web::http::header::{
     X_CONTENT_TYPE_OPTIONS,
 };
 use actix_web::{HttpMessage, HttpRequest, HttpResponse, web};
-use maud::{DOCTYPE, Markup, html};
+use maud::{DOCTYPE, Html, html};
 use std::sync::LazyLock;
 use time_range::TimeRange;
 use zkpnet_ledger::{KeyRole, TenantId};
@@ -121,7 +121,7 @@ impl Viewer {
     }
 
     /// The role of the login, and a way to log out.
-    fn account(&self) -> Markup {
+    fn account(&self) -> Html {
         html! {
             span {
                 @if self.caller.tenant == TenantId::DEFAULT { "operators" } @else { (self.tenant) }
@@ -150,7 +150,7 @@ const SECTIONS: [(Section, &str, &str); 4] = [
 ];
 
 /// A page for a person who may see something.
-fn page(title: &str, here: Section, viewer: &Viewer, main: Markup) -> HttpResponse {
+fn page(title: &str, here: Section, viewer: &Viewer, main: Html) -> HttpResponse {
     let top = html! {
         nav aria-label="Pages" {
             @for (section, path, name) in SECTIONS {
@@ -168,7 +168,7 @@ fn page(title: &str, here: Section, viewer: &Viewer, main: Markup) -> HttpRespon
     layout(StatusCode::OK, title, top, main)
 }
 
-fn layout(status: StatusCode, title: &str, top: Markup, main: Markup) -> HttpResponse {
+fn layout(status: StatusCode, title: &str, top: Html, main: Html) -> HttpResponse {
     let [style, script, icon] = ASSETS.each_ref().map(|asset| format!("/assets/{}", asset.name));
     let logo = html! {
         svg viewBox="0 0 20 20" aria-hidden="true" {
@@ -215,11 +215,11 @@ fn layout(status: StatusCode, title: &str, top: Markup, main: Markup) -> HttpRes
 }
 
 /// A long value with a button that copies it.
-fn value(text: &str) -> Markup {
+fn value(text: &str) -> Html {
     html! { span.value { code title=(text) { (text) } (copy_button()) } }
 }
 
-fn copy_button() -> Markup {
+fn copy_button() -> Html {
     html! { button.plain.needs-js data-do="copy" { "Copy" } }
 }
 

@@ -12,7 +12,7 @@ use crate::api::tasks::document::waiting_for_text;
 use crate::api::workers::restriction_document;
 use crate::problem::Problem;
 use crate::state::AppState;
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -38,7 +38,7 @@ pub(super) async fn main(
     viewer: &Viewer,
     state: &AppState,
     range: TimeRange,
-) -> Result<Markup, Problem> {
+) -> Result<Html, Problem> {
     let sees_all = viewer.caller.is_operator && state.raft.with_ledger(Ledger::has_other_tenants);
     let tenant = (!sees_all).then_some(viewer.caller.tenant);
     let (history, _guard) = History::read(state, tenant, range).await?;
@@ -81,7 +81,7 @@ const fn are_all_paused(health: &HealthView) -> bool {
 }
 
 /// What waits, and for what. The queues that need an operator come first, then users' circuits.
-fn waiting(history: &History, are_all_paused: bool) -> Markup {
+fn waiting(history: &History, are_all_paused: bool) -> Html {
     let activity = &history.activity;
     let row = |queue: &Queue| {
         let (reason, is_bad) = match &queue.waiting_for {
@@ -120,7 +120,7 @@ fn waiting(history: &History, are_all_paused: bool) -> Markup {
 }
 
 /// The failures by circuit and cause. Users' circuits come first, then the most frequent.
-fn failures(history: &History) -> Markup {
+fn failures(history: &History) -> Html {
     let mut causes: BTreeMap<(&CircuitId, TenantId, &str), (u64, UnixMillis)> = BTreeMap::new();
     for (ending, cause) in history.failures() {
         let (failures, latest) = causes.entry((&ending.circuit, ending.tenant, cause)).or_default();
@@ -165,12 +165,12 @@ fn all_tasks(history: &History, status: &str) -> String {
 }
 
 /// A row for the tasks that have no row of their own.
-fn rest(tasks: u64, text: &str) -> Markup {
+fn rest(tasks: u64, text: &str) -> Html {
     html! { @if tasks > 0 { li { span.count { (number(tasks)) } span.grow { (text) } } } }
 }
 
 /// The workers: the paused ones first, then the lost ones, then the busiest.
-fn shown_workers(now: UnixMillis, mut workers: Vec<WorkerView>, fleet: &[FleetMember]) -> Markup {
+fn shown_workers(now: UnixMillis, mut workers: Vec<WorkerView>, fleet: &[FleetMember]) -> Html {
     let is_gone = |at: UnixMillis| now.0.saturating_sub(at.0) > LOST_SHOWN_MS;
     workers.retain(|view| !view.worker.lost_at.is_some_and(is_gone));
     workers.sort_by_key(|view| {
@@ -194,7 +194,7 @@ fn shown_workers(now: UnixMillis, mut workers: Vec<WorkerView>, fleet: &[FleetMe
     }
 }
 
-fn worker(now: UnixMillis, view: &WorkerView, fleet: &[FleetMember]) -> Markup {
+fn worker(now: UnixMillis, view: &WorkerView, fleet: &[FleetMember]) -> Html {
     let WorkerView { worker, restriction, held, paused, paused_circuits } = view;
     let trouble = match (worker.state, paused) {
         (WorkerState::Lost | WorkerState::Left, _) => {
@@ -255,7 +255,7 @@ fn held_keys(member: &FleetMember) -> String {
 }
 
 /// The members, the leader and the archive, in one line.
-fn members_line(members: u64, leader: Option<String>, health: &HealthView) -> Markup {
+fn members_line(members: u64, leader: Option<String>, health: &HealthView) -> Html {
     let leader = match leader {
         Some(leader) => html! { b.name { (leader) } " leads" },
         None => html! { b.bad { "none leads" } },
@@ -269,7 +269,7 @@ fn members_line(members: u64, leader: Option<String>, health: &HealthView) -> Ma
     }
 }
 
-fn archive(view: &ArchiveView) -> Markup {
+fn archive(view: &ArchiveView) -> Html {
     let ArchiveView { is_configured, lag, error, .. } = view;
     match (error, is_configured, lag) {
         (Some(error), ..) => html! { span.bad { "archive: " (error) } },
@@ -334,7 +334,7 @@ mod tests {
         };
         history.activity.queues = names.iter().rev().map(queue).collect();
         history.activity.usage.open_tasks = 1_001;
-        for list in [waiting(&history, false), failures(&history)].map(Markup::into_string) {
+        for list in [waiting(&history, false), failures(&history)].map(Html::into_string) {
             assert_eq!(list.matches("<li>").count(), ROWS_MAX + 1);
             assert!(list.contains(">993<") && !list.contains("merkle"), "{list}");
         }

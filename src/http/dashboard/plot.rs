@@ -6,7 +6,7 @@
 use super::time_range::TimeRange;
 use super::words::{DAY, HOUR, MINUTE, SECOND, count, duration, number};
 use crate::request::days::day_text;
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::ops::RangeInclusive;
 use zkpnet_ledger::{Day, UnixMillis};
 
@@ -42,7 +42,7 @@ impl TimeAxis {
         &self,
         proved: impl Iterator<Item = UnixMillis>,
         failed: impl Iterator<Item = UnixMillis>,
-    ) -> Markup {
+    ) -> Html {
         let count_of = |column: &Vec<()>| column.len() as u64;
         let proved = self.columns(proved.map(|at| (at, ())));
         let failed = self.columns(failed.map(|at| (at, ())));
@@ -63,7 +63,7 @@ impl TimeAxis {
         &self,
         label: &str,
         durations: impl Iterator<Item = (UnixMillis, u64)>,
-    ) -> Markup {
+    ) -> Html {
         let spreads: Vec<_> =
             self.columns(durations).into_iter().map(Spread::from_values).collect();
         let longest = spreads.iter().flatten().map(|spread| spread.high).max();
@@ -105,7 +105,7 @@ impl TimeAxis {
     }
 
     /// A bar of two parts, given by their heights. `text` appears under the pointer.
-    fn bar(&self, place: u64, text: &str, lower: u64, upper_class: &str, upper: u64) -> Markup {
+    fn bar(&self, place: u64, text: &str, lower: u64, upper_class: &str, upper: u64) -> Html {
         let begin = self.start_ms() + place * self.range.column_ms;
         let (left, width) = (self.position(begin), WHOLE / self.column_count() * 3 / 4);
         let when = match self.range.column_ms {
@@ -117,7 +117,7 @@ impl TimeAxis {
         html! { g { title { (when) " UTC: " (text) } (parts) } }
     }
 
-    fn chart(&self, label: &str, scale: &Scale, bars: Vec<Markup>) -> Markup {
+    fn chart(&self, label: &str, scale: &Scale, bars: Vec<Html>) -> Html {
         html! {
             .chart { svg role="img" aria-label=(label) {
                 @if let Some(width) = self.complete_since.map(|since| self.position(since.0)) {
@@ -136,7 +136,7 @@ impl TimeAxis {
         }
     }
 
-    fn tick(&self, at: u64) -> Markup {
+    fn tick(&self, at: u64) -> Html {
         let text = if self.range.tick_ms < DAY { time_of_day(at) } else { weekday(at).to_owned() };
         let left = percent(self.position(at));
         // The label must not leave the page on the right.
@@ -153,14 +153,14 @@ pub(super) struct DayAxis(pub(super) RangeInclusive<Day>);
 
 impl DayAxis {
     /// A sum of milliseconds for each day.
-    pub(super) fn sums(&self, days: Vec<(Day, u64)>) -> Markup {
+    pub(super) fn sums(&self, days: Vec<(Day, u64)>) -> Html {
         let scale = Scale::from_durations(days.iter().map(|(_, ms)| *ms).max().unwrap_or(0));
         let bar = |(day, ms)| self.bar(day, &duration(ms), scale.stack(ms, 0));
         self.chart("CPU time per day", &scale, days.into_iter().map(bar).collect())
     }
 
     /// How many tasks were completed on each day, and how many failed.
-    pub(super) fn counts(&self, days: Vec<(Day, [u64; 2])>) -> Markup {
+    pub(super) fn counts(&self, days: Vec<(Day, [u64; 2])>) -> Html {
         let highest = days.iter().map(|(_, [completed, failed])| completed + failed).max();
         let scale = Scale::from_counts(highest.unwrap_or(0));
         let bar = |(day, [completed, failed]): (Day, [u64; 2])| {
@@ -178,13 +178,13 @@ impl DayAxis {
         WHOLE / self.column_count() * 3 / 4
     }
 
-    fn bar(&self, day: Day, text: &str, heights: [u64; 2]) -> Markup {
+    fn bar(&self, day: Day, text: &str, heights: [u64; 2]) -> Html {
         let left = share(day.0.saturating_sub(self.0.start().0), self.column_count());
         let parts = bar_parts([left, self.bar_width()], heights, "bad");
         html! { g { title { (day_text(day)) ": " (text) } (parts) } }
     }
 
-    fn chart(&self, label: &str, scale: &Scale, bars: Vec<Markup>) -> Markup {
+    fn chart(&self, label: &str, scale: &Scale, bars: Vec<Html>) -> Html {
         html! {
             .chart { svg role="img" aria-label=(label) {
                 @for step in 0..=scale.steps { (scale.grid_line(step)) }
@@ -237,7 +237,7 @@ impl Scale {
         [if lower > 0 { self.height(lower).min(WHOLE - upper) } else { 0 }, upper]
     }
 
-    fn grid_line(&self, step: u64) -> Markup {
+    fn grid_line(&self, step: u64) -> Html {
         let (size, name) = self.unit;
         let value = number(step.saturating_mul(self.step / size));
         let text = if step == 0 { value } else { format!("{value} {name}") };
@@ -281,7 +281,7 @@ fn percent(position: u64) -> String {
     format!("{}.{:02}%", position / 100, position % 100)
 }
 
-fn bar_parts([left, width]: [u64; 2], [lower, upper]: [u64; 2], upper_class: &str) -> Markup {
+fn bar_parts([left, width]: [u64; 2], [lower, upper]: [u64; 2], upper_class: &str) -> Html {
     let part = |class: &str, from: u64, height: u64| {
         let top = WHOLE.saturating_sub(from + height);
         html! { @if height > 0 { (rectangle(class, [left, top, width, height])) } }
@@ -289,7 +289,7 @@ fn bar_parts([left, width]: [u64; 2], [lower, upper]: [u64; 2], upper_class: &st
     html! { (part("low", 0, lower)) (part(upper_class, lower, upper)) }
 }
 
-fn rectangle(class: &str, place: [u64; 4]) -> Markup {
+fn rectangle(class: &str, place: [u64; 4]) -> Html {
     let [x, y, width, height] = place.map(percent);
     html! { rect.(class) x=(x) y=(y) width=(width) height=(height) {} }
 }
@@ -315,14 +315,14 @@ mod tests {
     }
 
     /// The texts of the elements whose start tag contains `mark`.
-    fn texts(chart: &Markup, mark: &str) -> Vec<String> {
+    fn texts(chart: &Html, mark: &str) -> Vec<String> {
         let chart = chart.clone().into_string();
         let elements = chart.split('<').filter_map(|element| element.split_once('>'));
         let marked = elements.filter(|(tag, _)| tag.contains(mark) && !tag.starts_with('/'));
         marked.map(|(_, text)| text.to_owned()).collect()
     }
 
-    fn one(axis: &TimeAxis, ms: u64) -> Markup {
+    fn one(axis: &TimeAxis, ms: u64) -> Html {
         axis.durations("Times", [(axis.now, ms)].into_iter())
     }
 

@@ -2,7 +2,7 @@
 
 use super::words::exact_duration;
 use crate::api::tasks::document::steps_document;
-use maud::{Markup, html};
+use maud::{Html, html};
 use zkpnet_api::StepsDocument;
 use zkpnet_ledger::Task;
 
@@ -43,7 +43,7 @@ fn rows(task: &Task) -> Option<Vec<Row>> {
     Some(steps.into_iter().map(row).collect())
 }
 
-pub(super) fn section(task: &Task) -> Markup {
+pub(super) fn section(task: &Task) -> Html {
     let Some(rows) = rows(task) else { return html! {} };
     let total_ms = rows.iter().map(|row| row.length_ms).sum::<u64>().max(1);
     let place = |ms: u64| ms.saturating_mul(WHOLE - 1) / total_ms;

@@ -17,7 +17,7 @@ use crate::request::Query;
 use crate::state::AppState;
 use actix_web::http::header::LOCATION;
 use actix_web::{HttpRequest, HttpResponse, web};
-use maud::{Markup, html};
+use maud::{Html, html};
 use zkpnet_actors::coordinator::raft_node::Consistency;
 use zkpnet_actors::coordinator::tasks::{GetTask, ListTasks, TaskError, TaskList};
 use zkpnet_config::parse_duration;
@@ -162,7 +162,7 @@ async fn task_with_id(state: &AppState, caller: Caller, text: &str) -> Option<Ta
 }
 
 /// Lets an operator choose whose tasks the list has.
-fn tenant_choice(state: &AppState, caller: Caller, shown: TenantId) -> Markup {
+fn tenant_choice(state: &AppState, caller: Caller, shown: TenantId) -> Html {
     let all = caller.is_operator.then(|| state.raft.with_ledger(Ledger::all_tenants));
     html! {
         @if let Some(all) = all.filter(|all| all.len() > 1) {
@@ -174,7 +174,7 @@ fn tenant_choice(state: &AppState, caller: Caller, shown: TenantId) -> Markup {
 }
 
 /// What a tenant without tasks can do.
-fn first_task(circuits: &CircuitNames, viewer: &Viewer) -> Markup {
+fn first_task(circuits: &CircuitNames, viewer: &Viewer) -> Html {
     let Some(name) = circuits.own.first().map(CircuitId::name) else { return first_step(viewer) };
     let link = html! { a href={ "/circuits/" (name) } { (name) } };
     html! {
@@ -191,7 +191,7 @@ fn to_task(task: TaskId) -> HttpResponse {
 
 /// The title, a form that sends what it asks for as a part of the address, and links for each
 /// status.
-fn filters(wanted: &ListQuery, circuits: &CircuitNames, tenant_choice: &Markup) -> Markup {
+fn filters(wanted: &ListQuery, circuits: &CircuitNames, tenant_choice: &Html) -> Html {
     let circuit = |name: &str| {
         html! { option value=(name) selected[name == wanted.circuit] { (name) } }
     };
@@ -237,7 +237,7 @@ fn filters(wanted: &ListQuery, circuits: &CircuitNames, tenant_choice: &Markup) 
 }
 
 /// What can be done with the selected tasks. The script shows it when there are some.
-fn chosen() -> Markup {
+fn chosen() -> Html {
     html! {
         .chosen #chosen data-keep hidden {
             span {}
@@ -248,7 +248,7 @@ fn chosen() -> Markup {
     }
 }
 
-fn table(now: UnixMillis, found: &TaskList, can_change: bool) -> Markup {
+fn table(now: UnixMillis, found: &TaskList, can_change: bool) -> Html {
     if found.tasks.is_empty() {
         let more = found.next_before.map(|_| " There may be one among the older tasks.");
         return html! { p.empty { "No such task." (more.unwrap_or_default()) } };
@@ -302,7 +302,7 @@ pub(super) fn name(task: &Task) -> String {
 }
 
 /// What tells a task from others with the same name: its other labels, and its short id.
-fn marks(task: &Task, name: &str) -> Markup {
+fn marks(task: &Task, name: &str) -> Html {
     let labels = task.labels.iter().map(|(name, value)| format!("{name} {value}"));
     let labels: Vec<String> = labels.filter(|label| label != name).collect();
     let id = short_id(task.id);
@@ -313,7 +313,7 @@ fn marks(task: &Task, name: &str) -> Markup {
 }
 
 /// The attempts of a task that has failed, or whose attempts have.
-fn troubles(task: &Task) -> Markup {
+fn troubles(task: &Task) -> Html {
     let failed: Vec<_> = task.attempts.iter().filter(|it| attempt_end(it).1 == "bad").collect();
     let why = failure(task).map(|(_, code)| failure_text(code));
     html! {

@@ -14,7 +14,7 @@ use crate::problem::{Problem, ProblemCode};
 use crate::request::rfc3339;
 use crate::state::AppState;
 use actix_web::{HttpRequest, HttpResponse, web};
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::json;
 use zkpnet_actors::coordinator::raft_node::Consistency;
 use zkpnet_actors::coordinator::tasks::{GetTask, TaskView};
@@ -55,7 +55,7 @@ pub(crate) async fn one(
 }
 
 /// What has become of the task, and what can be done with it.
-fn head(view: &TaskView, outlook: &Outlook, now: UnixMillis, scope: &Scope) -> Markup {
+fn head(view: &TaskView, outlook: &Outlook, now: UnixMillis, scope: &Scope) -> Html {
     let task = &view.task;
     let took = exact_duration(Timeline::from_task(task, now).total_ms);
     let (title, why) = match &task.state {
@@ -107,7 +107,7 @@ fn head(view: &TaskView, outlook: &Outlook, now: UnixMillis, scope: &Scope) -> M
 }
 
 /// The task's steps, as a bar with a legend and as a list.
-fn course(task: &Task, now: UnixMillis) -> Markup {
+fn course(task: &Task, now: UnixMillis) -> Html {
     let timeline = Timeline::from_task(task, now);
     let place = |ms: u64| ms * 1000 / timeline.total_ms.max(1);
     let total = if task.is_open() { "Total so far " } else { "Total " };
@@ -147,14 +147,14 @@ fn course(task: &Task, now: UnixMillis) -> Markup {
 }
 
 /// A date and time, to the second.
-fn clock(at: UnixMillis) -> Markup {
+fn clock(at: UnixMillis) -> Html {
     let exact = rfc3339(at);
     let time = exact.split('.').next().unwrap_or_default().replace('T', " ");
     html! { time datetime=(exact) title=(exact) { (time) " UTC" } }
 }
 
 /// Signals in decimal, as in `public.json`. Large ones are hashes, which people also know in hex.
-fn public_signals(signals: &[(String, String)]) -> Markup {
+fn public_signals(signals: &[(String, String)]) -> Html {
     html! {
         section #signals {
             .head { h2 { "Public signals" } }
@@ -168,7 +168,7 @@ fn public_signals(signals: &[(String, String)]) -> Markup {
 }
 
 /// The files of the proof, and what the script needs to verify it.
-fn proof(view: &TaskView, signals: &[(String, String)], has_contract: bool) -> Markup {
+fn proof(view: &TaskView, signals: &[(String, String)], has_contract: bool) -> Html {
     let (TaskState::Completed { verifying_key, .. }, Some(proof)) = (&view.task.state, &view.proof)
     else {
         return html! {};
@@ -192,7 +192,7 @@ fn proof(view: &TaskView, signals: &[(String, String)], has_contract: bool) -> M
     }
 }
 
-fn details(view: &TaskView) -> Markup {
+fn details(view: &TaskView) -> Html {
     let task = &view.task;
     html! {
         section #details {

@@ -2,7 +2,7 @@
 
 use super::history::{End, History};
 use super::words::{ago, count, duration, number};
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use zkpnet_actors::coordinator::tasks::TenantActivity;
@@ -23,7 +23,7 @@ pub(super) fn tasks_link(
     tenant: TenantId,
     status: &str,
     circuit: &CircuitId,
-) -> Markup {
+) -> Html {
     let owner = name_of(history, tenant);
     html! {
         a.quiet href={
@@ -64,7 +64,7 @@ fn rows(history: &History) -> Vec<Row<'_>> {
 }
 
 /// The busiest tenants come first. Empty unless the page shows several tenants.
-pub(super) fn section(history: &History) -> Markup {
+pub(super) fn section(history: &History) -> Html {
     let mut rows = rows(history);
     rows.sort_by_key(|row| Reverse([row.activity.usage.open_tasks, row.failed, row.proved]));
     let hidden = rows.len().saturating_sub(ROWS_MAX) as u64;
@@ -111,7 +111,7 @@ fn own_settings(settings: &TenantSettings) -> Option<String> {
     workers.into_iter().chain(times).reduce(|all, next| format!("{all}, {next}"))
 }
 
-fn cells(history: &History, row: &Row<'_>) -> Markup {
+fn cells(history: &History, row: &Row<'_>) -> Html {
     let TenantActivity { tenant, settings, usage } = row.activity;
     let link = |status: &str, tasks: u64| {
         html! {

@@ -1,7 +1,7 @@
 //! The time ranges that a page can show. The chosen one is a part of the page's address.
 
 use super::words::{DAY, HOUR, MINUTE, SECOND};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct TimeRange {
@@ -46,7 +46,7 @@ impl TimeRange {
     }
 
     /// Links to the same page with each range.
-    pub(super) fn links(self) -> Markup {
+    pub(super) fn links(self) -> Html {
         html! {
             nav.ranges aria-label="Time range" {
                 @for range in Self::ALL {

@@ -9,7 +9,7 @@ use super::plot::Spread;
 use super::tenants::tasks_link;
 use super::timeline::{Part, Times};
 use super::words::{count, duration, number};
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use zkpnet_ledger::{CircuitId, TenantId, UnixMillis};
@@ -49,7 +49,7 @@ fn by_circuit(history: &History) -> BTreeMap<&CircuitId, Ended> {
 }
 
 /// The choice of the range, and how many tasks ended in it.
-pub(super) fn throughput(history: &History) -> Markup {
+pub(super) fn throughput(history: &History) -> Html {
     let (proved, failed) = (history.proofs().count() as u64, history.failures().count() as u64);
     let proved_at = history.proofs().map(|(ending, _)| ending.at);
     let failed_at = history.failures().map(|(ending, _)| ending.at);
@@ -80,7 +80,7 @@ pub(super) fn throughput(history: &History) -> Markup {
 }
 
 /// How far back the data reaches.
-fn reach(history: &History) -> Markup {
+fn reach(history: &History) -> Html {
     let cut = |since: UnixMillis, why: &str| {
         let length = duration(history.activity.now.0.saturating_sub(since.0));
         format!("The data is complete only for the last {length}. {why}.")
@@ -94,7 +94,7 @@ fn reach(history: &History) -> Markup {
 }
 
 /// The charts of a circuit's own page. The history has only that circuit's tasks.
-pub(super) fn circuit_charts(history: &History) -> Markup {
+pub(super) fn circuit_charts(history: &History) -> Html {
     let proved = by_circuit(history).into_iter().find(|(_, ended)| !ended.proofs.is_empty());
     let charts = proved.map(|(id, ended)| charts(history, id, &ended));
     html! { #history { (throughput(history)) (charts.unwrap_or_default()) } }
@@ -102,7 +102,7 @@ pub(super) fn circuit_charts(history: &History) -> Markup {
 
 /// A table with the times of each circuit, and charts of the first ones. `own` are the circuits
 /// that the tenant has added, which are listed even without tasks.
-pub(super) fn circuit_table(history: &History, own: &[CircuitId]) -> Markup {
+pub(super) fn circuit_table(history: &History, own: &[CircuitId]) -> Html {
     let mut circuits = by_circuit(history);
     for id in own {
         circuits.entry(id).or_default();
@@ -137,7 +137,7 @@ pub(super) fn circuit_table(history: &History, own: &[CircuitId]) -> Markup {
     }
 }
 
-fn link(history: &History, id: &CircuitId) -> Markup {
+fn link(history: &History, id: &CircuitId) -> Html {
     // An operator has no page for the circuit of another tenant.
     if id.tenant() != TenantId::DEFAULT && !history.activity.tenants.is_empty() {
         return tasks_link(history, id.tenant(), "", id);
@@ -145,7 +145,7 @@ fn link(history: &History, id: &CircuitId) -> Markup {
     html! { a.name href={ "/circuits/" (id.name()) (history.range.query()) } { (id.name()) } }
 }
 
-fn row(history: &History, id: &CircuitId, ended: &Ended) -> Markup {
+fn row(history: &History, id: &CircuitId, ended: &Ended) -> Html {
     html! {
         td { (link(history, id)) @if !is_own(id) { " " span.tag { "built in" } } }
         td.number { (number(ended.proofs.len() as u64)) }
@@ -163,7 +163,7 @@ fn texts(spread: Option<Spread>) -> [String; 2] {
 }
 
 /// The waiting and the proving of one circuit, each with a value axis of its own.
-fn charts(history: &History, id: &CircuitId, ended: &Ended) -> Markup {
+fn charts(history: &History, id: &CircuitId, ended: &Ended) -> Html {
     let chart = |part: Part| {
         let [median, high] = texts(ended.spread(part));
         let label = format!("{} times of {} over time", part.name(), id.name());

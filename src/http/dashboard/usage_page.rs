@@ -9,7 +9,7 @@ use crate::problem::Problem;
 use crate::request::days::{month_of, month_text, parse_day, parse_month};
 use crate::state::AppState;
 use actix_web::{HttpRequest, HttpResponse, web};
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::cmp::Reverse;
 use std::ops::RangeInclusive;
 use zkpnet_api::{UsageDocument, UsageTotalsResponse};
@@ -60,7 +60,7 @@ fn address(month: &str, tenant: Option<&str>) -> String {
     format!("/usage?{}", query.finish())
 }
 
-fn other_months(days: &RangeInclusive<Day>, today: Day, tenant: Option<&str>) -> Markup {
+fn other_months(days: &RangeInclusive<Day>, today: Day, tenant: Option<&str>) -> Html {
     let link = |day: u64, text: &str| {
         html! { a.button href=(address(&month_text(Day(day)), tenant)) { (text) } }
     };
@@ -70,7 +70,7 @@ fn other_months(days: &RangeInclusive<Day>, today: Day, tenant: Option<&str>) ->
     }
 }
 
-fn charts(usage: &UsageTotalsResponse, days: RangeInclusive<Day>) -> Markup {
+fn charts(usage: &UsageTotalsResponse, days: RangeInclusive<Day>) -> Html {
     let axis = DayAxis(days);
     let rows =
         || usage.rows.iter().filter_map(|row| Some((parse_day(row.day.as_ref()?).ok()?, row)));
@@ -108,7 +108,7 @@ fn charts(usage: &UsageTotalsResponse, days: RangeInclusive<Day>) -> Markup {
     }
 }
 
-fn table(mut rows: Vec<UsageDocument>, month: &str, is_by_tenant: bool) -> Markup {
+fn table(mut rows: Vec<UsageDocument>, month: &str, is_by_tenant: bool) -> Html {
     rows.sort_by_key(|row| Reverse(row.cpu_ms));
     let hidden = rows.len().saturating_sub(ROWS_MAX) as u64;
     html! {

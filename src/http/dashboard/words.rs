@@ -1,7 +1,7 @@
 //! Numbers, times and sentences, as people read them.
 
 use crate::request::rfc3339;
-use maud::{Markup, html};
+use maud::{Html, html};
 use zkpnet_export::snarkjs;
 use zkpnet_ledger::{AttemptEnd, AttemptRecord, TaskStatus, UnixMillis};
 
@@ -42,7 +42,7 @@ fn units(ms: u64, unit: u64) -> String {
 }
 
 /// How long ago something was. The exact time appears under the pointer.
-pub(super) fn ago(now: UnixMillis, at: UnixMillis) -> Markup {
+pub(super) fn ago(now: UnixMillis, at: UnixMillis) -> Html {
     let text = match now.0.saturating_sub(at.0) {
         0..SECOND => "now".to_owned(),
         // Tenths would change all the time.
