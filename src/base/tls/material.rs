@@ -246,7 +246,7 @@ fn ends_at(certificate: &CertificateDer<'_>) -> i64 {
     })
 }
 
-fn certificates(what: &'static str, path: &Path) -> Result<Chain, TlsError> {
+pub(super) fn certificates(what: &'static str, path: &Path) -> Result<Chain, TlsError> {
     let sections: Result<Vec<_>, _> =
         read_pem(path).and_then(|text| CertificateDer::pem_slice_iter(text.as_bytes()).collect());
     let certificates = sections.map_err(|error| pem_error(what, path, error))?;

@@ -13,6 +13,7 @@
 
 mod flaws;
 mod issue;
+mod issuer;
 mod key_shares;
 mod material;
 mod role;
@@ -21,6 +22,7 @@ mod trust;
 
 pub use flaws::{Flaw, Purpose};
 pub use issue::{DevelopmentCertificates, IssueError, PemPair};
+pub use issuer::{Issued, find_issuer};
 pub use key_shares::AlwaysHybrid;
 pub use material::{
     Authorities, TlsError, TlsFiles, TlsMaterial, follow_authorities, read_authorities,

@@ -7,7 +7,8 @@
 use super::bundle::Bundle;
 use super::configuration::{HostFile, Kind, Layout, files};
 use super::host::Role;
-use super::placing::{Outcome, Record, allow_step, decide, place, proposal};
+use super::host_rotation::allow_step;
+use super::placing::{Outcome, Record, decide, place, proposal};
 use super::rotation::Secret;
 use super::system::{self, BACKUP_TIMER, Owner, is_active, make_folder, tool};
 use crate::config::{check_secrets, refuse_flaws};

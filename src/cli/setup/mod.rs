@@ -8,6 +8,7 @@ mod bundle;
 mod configuration;
 mod folder;
 mod host;
+mod host_rotation;
 mod init;
 mod install;
 mod placing;

@@ -5,9 +5,8 @@
 //! does every secret, except in a rotation.
 
 use super::bundle::Bundle;
-use super::configuration::{CA, DATA_KEY, HostFile, Kind, TOKEN};
+use super::configuration::{HostFile, Kind};
 use super::host::Host;
-use super::rotation::Secret;
 use super::system::{Owner, set_access, write};
 use anyhow::{Context as _, bail, ensure};
 use serde::{Deserialize, Serialize};
@@ -15,12 +14,10 @@ use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use uuid::Uuid;
-use zkpnet_offline::typed_file::read_text;
 
 const RECORD: &str = "installed.json";
 /// Root writes, and the service's group reads.
 const MODE: u32 = 0o640;
-const FILE_BYTES_MAX: u64 = 1 << 20;
 
 #[derive(Deserialize, Serialize)]
 pub(super) struct Record {
@@ -70,6 +67,11 @@ pub(super) enum Outcome {
 }
 
 impl Outcome {
+    /// Whether the host keeps other contents than the bundle has.
+    pub(super) const fn keeps_own(self) -> bool {
+        matches!(self, Self::Edited | Self::Conflict | Self::OtherSecret)
+    }
+
     pub(super) const fn in_words(self) -> &'static str {
         match self {
             Self::Written => "written",
@@ -115,42 +117,6 @@ pub(super) fn decide(
         });
     }
     Ok(outcomes)
-}
-
-/// Lets the bundle replace a secret if that is one step of its rotation. Fails if the host would
-/// miss the step, because the next one would cut it off.
-pub(super) fn allow_step(
-    secret: Secret,
-    files: &[HostFile],
-    outcomes: &mut [Outcome],
-    etc: &Path,
-) -> anyhow::Result<()> {
-    let name = match secret {
-        Secret::Certificates => return Ok(()),
-        Secret::Ca => CA,
-        Secret::Token => TOKEN,
-        Secret::DataKey => DATA_KEY,
-    };
-    let path = etc.join(name);
-    for (file, outcome) in files.iter().zip(outcomes).filter(|(file, _)| file.name == name) {
-        if matches!(outcome, Outcome::Edited | Outcome::Conflict | Outcome::OtherSecret) {
-            let found = read_text(&path, FILE_BYTES_MAX)?;
-            ensure!(
-                file.kind == Kind::Secret && is_one_step(&found, &file.content),
-                "{} is not the file of `cluster init`, and stays: keep a copy if you need it, and \
-                 move it away",
-                path.display()
-            );
-            *outcome = Outcome::Replaced;
-        }
-    }
-    Ok(())
-}
-
-/// A step keeps all secrets of a file, or else the first one, which is in use.
-fn is_one_step(old: &str, new: &str) -> bool {
-    let [old, new] = [old, new].map(|text| text.split_whitespace().collect::<Vec<_>>());
-    old.iter().all(|secret| new.contains(secret)) || old.get(..1) == Some(&new)
 }
 
 /// Writes the files and then the record, so that an interrupted run can be repeated.

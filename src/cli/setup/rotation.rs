@@ -18,6 +18,7 @@ use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use zkpnet_base::tls::{DevelopmentCertificates, random_secret};
+use zkpnet_offline::waiting::Waiting;
 
 /// Arguments of `zkpnet cluster rotate`.
 #[derive(Debug, clap::Args)]
@@ -87,7 +88,7 @@ impl Secret {
                  monitors, and repeat each `zkpnet tls issue`."
             )),
             (Self::Token, Step::RemoveOld) => Some(format!(
-                "The nodes accept both tokens. Give {file} to all scripts that have the old one."
+                "The nodes accept both tokens. Give the first line of {file} to all scripts that have the old one."
             )),
             _ => None,
         }
@@ -98,7 +99,7 @@ impl Step {
     const fn purpose(self) -> &'static str {
         match self {
             Self::Accept => "the nodes accept the new one",
-            Self::Use => "the new one is in use",
+            Self::Use => "the new one comes first",
             Self::Renew => "the hosts have new certificates",
             Self::RemoveOld => "the old one is removed",
         }
@@ -132,7 +133,8 @@ pub(crate) fn rotate(args: &RotateArgs) -> Result<Verdict, Failure> {
             print_note(&format!("the rotation is not finished. {duty} Then add --yes to finish."));
             return Ok(Verdict::NoAnswer);
         }
-        let remedy = "the rotation is not finished: correct this, and run the same command again";
+        let remedy = "the rotation is not finished, and needs all hosts and their nodes running: \
+                      correct this, and run the same command again";
         rotation.take(step).context(remedy).map_err(Failure::Refused)?;
         let done = rotation.progress.steps_done;
         // A closed output must not end the rotation.
@@ -194,7 +196,8 @@ impl<'a> Rotation<'a> {
         }
         // A coordinator changes its data key only once all have the new one. So the waiting comes
         // after all installations.
-        let install = format!("zkpnet install - --rotation {}", self.secret.name());
+        let changed = if step == Step::Renew { Secret::Certificates } else { self.secret };
+        let install = format!("zkpnet install - --rotation {}", changed.name());
         for host in &hosts {
             ssh(host, &install, File::open(bundle_file(self.folder, host))?.into())?;
         }
@@ -249,7 +252,15 @@ fn begin(secret: Secret, folder: &Path, plan: &Plan) -> anyhow::Result<Progress>
 fn ssh(host: &Host, line: &str, input: Stdio) -> anyhow::Result<()> {
     let mut command = Command::new("ssh");
     command.arg(format!("root@{host}")).arg(line);
-    let output = run_with_input(command, input)?;
+    let waiting = Waiting::new(&format!("waiting for {host}"));
+    let output = run_with_input(command, input);
+    drop(waiting);
+    // The host's notes are about options that this command does not have.
+    let output = output.map_err(|error| {
+        let text = format!("{error:#}");
+        let lines: Vec<&str> = text.lines().filter(|line| !line.starts_with("note: ")).collect();
+        anyhow::Error::msg(lines.join("\n"))
+    })?;
     for warning in output.lines().filter_map(|line| line.strip_prefix("warning: ")) {
         crate::print_warning(&printable(&format!("{host}: {warning}")));
     }

@@ -83,6 +83,34 @@ fn a_rotation_goes_on_after_an_error_and_destroys_no_other_secret() {
     assert!(follow(&deployment, "The CA", "--yes", 1).contains("ca.pem is not the file of"));
 }
 
+#[test]
+#[cfg_attr(windows, ignore = "needs Unix: sh")]
+fn the_old_ca_stays_while_a_host_keeps_one_of_its_certificates() {
+    let deployment = Deployment::new();
+    deployment.run(0, "cluster init --coordinator H1 --worker H1 --gateway H1 --out cluster");
+    deployment.install("H1");
+    fs::write(deployment.path("no-nodes"), "").unwrap();
+    let authorities = || deployment.read("H1/etc/zkp/tls/ca.pem").matches("BEGIN").count();
+    let issue = |authority: &str, role: &str| {
+        let options = format!("--role {role} --host H1 --out H1/etc/zkp/tls --force");
+        deployment.run(0, &format!("tls issue --authority {authority} {options}"));
+    };
+    // A worker's certificate is only for clients.
+    for role in ["gateway", "worker"] {
+        issue("cluster", role);
+        let said = follow(&deployment, "The CA", "--yes", 1);
+        assert!(said.contains(&format!("{role}.pem cannot be renewed")), "{said}");
+        assert_eq!(authorities(), 2);
+        issue("cluster", role);
+        follow(&deployment, "The CA", "--yes", 0);
+        assert_eq!(authorities(), 1);
+
+        // The gateway's certificate is from a public CA from now on.
+        deployment.run(0, "tls init --out public --host H1 --force");
+        issue("public", "gateway");
+    }
+}
+
 /// Makes a change, and waits until each process has logged `text` so many more times.
 fn until_logged(processes: &[Process], times: &[usize], text: &str, change: impl FnOnce()) {
     let count = |process: &Process| process.said().matches(text).count();
@@ -199,7 +227,7 @@ fn rotate(
     assert!(deployment.run(1, "task list --token-file token").contains("401"));
     take(all, "The CA", "", 3, &[1; 5]);
     // Each process has one set of files for HTTPS, and one for the cluster.
-    take(all, "The CA", "--yes", 0, &[3; 5]);
+    take(all, "The CA", "--yes", 0, &[3, 3, 3, 2, 3]);
     take(all, "Certificates", "", 0, &[2, 2, 2, 1, 2]);
 }
 

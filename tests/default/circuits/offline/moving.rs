@@ -112,9 +112,6 @@ fn follow_the_guide(folder: &Folder, circom: &str, left_out: &str) {
         all_blocks(GUIDE).into_iter().partition(|block| block.contains(left_out));
     assert_eq!(skipped.len(), 1);
     script.extend(chosen);
-    // Before its last block, the guide tells in words to set this variable.
-    let set_task = "TASK=$(zkpnet task list | awk '/member:v2/ { print $1 }')\n";
-    script.insert(script.len() - 1, set_task);
     script.push("echo \"$TASK\" > task");
     let said = run(&node, &folder.path(""), &script);
     let answer = format!("0x{:064x}\n", 1);
