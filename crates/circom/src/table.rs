@@ -268,7 +268,7 @@ impl InputTable {
         buses: &InnerBuses<'_>,
         schema: Option<&Schema>,
     ) -> InputError {
-        let (name, given) = (entry.name, entry.count);
+        let Entry { name, count: given, .. } = *entry;
         if let Some(holder) = self.number_with_field(name) {
             return InputError::NotAnInteger(printable(holder));
         }
