@@ -38,4 +38,11 @@ mod tests {
         let task = br#"{"public_inputs": {"zeta": "0x12", "bit[10]": "0x1", "alpha": "0x0"}}"#;
         assert_eq!(lines(&from_task(task)), ["  zeta     18", "  bit[10]  1", "  alpha    0"]);
     }
+
+    #[test]
+    fn the_elements_of_an_array_are_sorted_by_their_numbers() {
+        let mut names = ["years", "bit[10]", "bit[2]"];
+        names.sort_by_key(|name| sort_key(name));
+        assert_eq!(names, ["bit[2]", "bit[10]", "years"]);
+    }
 }

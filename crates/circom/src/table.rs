@@ -141,18 +141,18 @@ impl InputTable {
         Ok(hashes)
     }
 
-    /// As [`Self::hashes_in`], for the inputs that hold these names. One of them may be a number
-    /// that the client has written as an object.
+    /// As [`Self::hashes_in`], and adds the inputs that hold these names. One of them may be a
+    /// number that the client has written as an object.
     ///
     /// # Errors
     /// Fails if the text is no JSON object.
-    pub fn outer_hashes_in(json: &str) -> Result<Vec<u64>, InputError> {
+    pub fn hashes_with_outer_in(json: &str) -> Result<Vec<u64>, InputError> {
         let mut hashes = Vec::new();
         json::entries(json, |entry| {
+            hashes.push(entry.hash);
             hashes.extend(outer_hash(entry.name));
             Ok(())
         })?;
-        hashes.dedup();
         Ok(hashes)
     }
 

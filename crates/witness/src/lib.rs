@@ -438,9 +438,8 @@ impl Generator {
         Ok(match &self.table {
             Some(table) => table.read(json, schema, self.curve)?,
             None => {
-                let mut hashes = InputTable::hashes_in(json)?;
+                let mut hashes = InputTable::hashes_with_outer_in(json)?;
                 hashes.extend(schema.into_iter().flat_map(table::hashes));
-                hashes.extend(InputTable::outer_hashes_in(json)?);
                 let table = self.run(|sandbox| table::ask(sandbox, hashes.clone(), self.values))?;
                 table.read(json, schema, self.curve)?
             }
