@@ -1,7 +1,7 @@
 //! Why a key is refused, and why no proof was made.
 
 use thiserror::Error;
-use zkpnet_circom::{Curve, FormatError};
+use zkpnet_circom::{Artifact, Curve, CurveMismatch, FormatError};
 
 /// Why a key is refused.
 #[derive(Debug, Error)]
@@ -17,7 +17,10 @@ pub enum LoadError {
         got: usize,
     },
     /// The key is for another curve than the constraints.
-    #[error("the key is for {key}, and the constraints are for {constraints}")]
+    #[error(
+        "{}",
+        CurveMismatch::new((Artifact::Key, *.key), (Artifact::Constraints, *.constraints))
+    )]
     Curve {
         /// The curve of the key.
         key: Curve,
