@@ -40,6 +40,17 @@ pub enum ReadError {
     },
 }
 
+const BEYOND_MODULUS: &str = "is not below the modulus of the curve's field";
+
+impl ReadError {
+    /// Whether a number is well-formed, but too large for its field.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_beyond_modulus(&self) -> bool {
+        matches!(self, Self::Field { problem: BEYOND_MODULUS, .. })
+    }
+}
+
 fn wrong(field: &str, problem: &'static str) -> ReadError {
     ReadError::Field { field: field.to_owned(), problem }
 }
@@ -382,7 +393,7 @@ impl<'a> Field<'a> {
                 bytes.resize(modulus.len(), 0);
                 Ok(bytes)
             }
-            _ => Err(wrong(&self.name, "is not below the modulus of the curve's field")),
+            _ => Err(wrong(&self.name, BEYOND_MODULUS)),
         }
     }
 
