@@ -70,6 +70,6 @@ fi
 install -m 0644 "$temporary/librapidsnark.a" "$lib"
 install "$build/libzkpnet_c.$extension" "$lib/librapidsnark.$extension"
 # Builds for rapidsnark name these, too.
-for name in fr fq gmp rapidsnark-fr-fq; do
+for name in fr fq bls12381fr bls12381fq gmp rapidsnark-fr-fq; do
     [ -e "$lib/lib$name.a" ] || cp "$temporary/empty.a" "$lib/lib$name.a"
 done

@@ -35,12 +35,12 @@ static void short_buffers_stay_empty_and_the_returned_sizes_suffice(void) {
     groth16_proof_size(&of_proof);
     CHECK(groth16_public_size_for_zkey_buf(BYTES(zkey), &of_bytes, ERROR) == 0);
     CHECK(groth16_public_size_for_zkey_file(BN "circuit.zkey", &of_file, ERROR) == 0);
-    CHECK(of_proof == 810 && of_bytes == 250 && of_file == 250);
+    CHECK(of_proof == 1120 && of_proof == ZKPNET_PROOF_SIZE && of_bytes == 250 && of_file == 250);
     CHECK(proved(groth16_prover(BYTES(zkey), BYTES(wtns), OUT_WITH(of_proof, of_file))));
     zkpnet_size length = signals_size, sizes[][2] = {{0, 0}, {650, 250}, {810, length}};
     for (int i = 0; i < 3; i++) {
         FAILS(groth16_prover(BYTES(zkey), BYTES(wtns), OUT_WITH(sizes[i][0], sizes[i][1])), 2, "too short");
-        CHECK(proof_size == 810 && signals_size == 250 && !proof[0] && !signals[0]);
+        CHECK(proof_size == 1120 && signals_size == 250 && !proof[0] && !signals[0]);
     }
     CHECK(proved(groth16_prover(BYTES(zkey), BYTES(wtns), OUT_WITH(810, length + 1))));
 }
@@ -52,6 +52,32 @@ static void a_proof_on_bls12_381_needs_more_room(void) {
     CHECK(groth16_prover_zkey_file(BLS "circuit.zkey", BYTES(own), OUT) == 0);
     CHECK(groth16_verify(proof, signals, read_file(BLS "verification_key.json").data, ERROR) == 0);
     FAILS(groth16_prover(BYTES(zkey), BYTES(own), OUT), 1, "the witness is for bls12-381");
+}
+
+/* As a program for rapidsnark 0.1.0 does, this asks for the sizes of its buffers. */
+static void the_functions_for_any_protocol_prove(const char *path, File witness, File verification_key) {
+    File bytes = read_file(path);
+    zkpnet_size room[4];
+    CHECK(rapidsnark_proof_size_for_zkey_buf(BYTES(bytes), &room[0], ERROR) == 0);
+    CHECK(rapidsnark_public_size_for_zkey_buf(BYTES(bytes), &room[1], ERROR) == 0);
+    CHECK(rapidsnark_proof_size_for_zkey_file(path, &room[2], ERROR) == 0);
+    CHECK(rapidsnark_public_size_for_zkey_file(path, &room[3], ERROR) == 0);
+    CHECK(room[0] == 1120 && room[1] == 250 && room[2] == 1120 && room[3] == 250);
+    void *provers[2];
+    CHECK(rapidsnark_prover_create(&provers[0], BYTES(bytes), ERROR) == 0);
+    CHECK(rapidsnark_prover_create_zkey_file(&provers[1], path, ERROR) == 0);
+    for (int i = 0; i < 4; i++) {
+        proof[0] = signals[0] = 0;
+        if (i < 2) CHECK(rapidsnark_prover_prove(provers[i], BYTES(witness), OUT_WITH(room[0], room[1])) == 0);
+        if (i == 2) CHECK(rapidsnark_prove(BYTES(bytes), BYTES(witness), OUT_WITH(room[0], room[1])) == 0);
+        if (i == 3) CHECK(rapidsnark_prove_zkey_file(path, BYTES(witness), OUT_WITH(room[0], room[1])) == 0);
+        CHECK(proof_size == strlen(proof) && signals_size == strlen(signals));
+        CHECK(groth16_verify(proof, signals, verification_key.data, ERROR) == VERIFIER_VALID_PROOF);
+    }
+    FAILS(rapidsnark_prover_prove(provers[0], BYTES(witness), OUT_WITH(0, 0)), 2, "too short");
+    FAILS(rapidsnark_proof_size_for_zkey_buf(BYTES(witness), &room[0], ERROR), 1, "zkey");
+    FAILS(rapidsnark_proof_size_for_zkey_file(path, NULL, ERROR), 1, "`proof_size` is NULL");
+    for (int i = 0; i < 2; i++) rapidsnark_prover_destroy(provers[i]);
 }
 
 static void a_wrong_witness_or_input_gives_no_proof(void) {
@@ -105,6 +131,8 @@ static void the_verifier_tells_false_from_malformed(void) {
     const char *of_snarkjs = read_file(BN "proof.json").data;
     CHECK(groth16_verify(of_snarkjs, public_json.data, key.data, NULL, 0) == 0);
     FAILS(groth16_verify(of_snarkjs, "[\"1\", \"2\", \"3\"]", key.data, ERROR), 1, "does not hold");
+    const char *modulus = "[\"1\", \"2\", \"21888242871839275222246405745257275088548364400416034343698204186575808495617\"]";
+    FAILS(groth16_verify(of_snarkjs, modulus, key.data, ERROR), 1, "not below the modulus");
     FAILS(groth16_verify(of_snarkjs, "[1, 2, 3]", key.data, ERROR), 2, "decimal digits");
     FAILS(groth16_verify(of_snarkjs, "[\"1\", \"2\"]", key.data, ERROR), 2, "public");
     FAILS(groth16_verify("{}", public_json.data, key.data, ERROR), 2, "pi_a");
@@ -137,6 +165,8 @@ int main(void) {
     every_way_to_prove_gives_a_valid_proof();
     short_buffers_stay_empty_and_the_returned_sizes_suffice();
     a_proof_on_bls12_381_needs_more_room();
+    the_functions_for_any_protocol_prove(BN "circuit.zkey", wtns, key);
+    the_functions_for_any_protocol_prove(BLS "circuit.zkey", read_file(BLS "circuit.wtns"), read_file(BLS "verification_key.json"));
     a_wrong_witness_or_input_gives_no_proof();
     wrong_arguments_are_named();
     the_verifier_tells_false_from_malformed();

@@ -33,7 +33,7 @@
 extern "C" {
 #endif
 
-/* Enough room for any proof on BN254. For BLS12-381, see ZKPNET_PROOF_SIZE in zkpnet.h. */
+/* Enough room for any proof on either curve. */
 void groth16_proof_size(zkpnet_size *proof_size);
 
 /* Enough room for any public signals of this key. */
@@ -59,9 +59,7 @@ void groth16_prover_destroy(void *prover);
  *
  * Before each call, set both sizes to those of the buffers. With PROVER_OK, the buffers have JSON
  * and a NUL, and the sizes are the lengths without it. No failure changes these buffers. With
- * PROVER_ERROR_SHORT_BUFFER, the sizes are enough for any proof with this key.
- *
- * A circuit without public signals gives `null`, as in rapidsnark. snarkjs expects `[]`. */
+ * PROVER_ERROR_SHORT_BUFFER, the sizes are enough for any proof with this key. */
 int groth16_prover_prove(
     void *prover, const void *wtns, zkpnet_size wtns_size,
     char *proof, zkpnet_size *proof_size, char *public_signals, zkpnet_size *public_size,
@@ -73,6 +71,46 @@ int groth16_prover(
     char *proof, zkpnet_size *proof_size, char *public_signals, zkpnet_size *public_size,
     char *error, zkpnet_size error_size);
 int groth16_prover_zkey_file(
+    const char *zkey_path, const void *wtns, zkpnet_size wtns_size,
+    char *proof, zkpnet_size *proof_size, char *public_signals, zkpnet_size *public_size,
+    char *error, zkpnet_size error_size);
+
+/* In rapidsnark, all functions below also take keys for PLONK and FFLONK. Here those give
+ * PROVER_ERROR. */
+
+/* Enough room for any proof with this key. */
+int rapidsnark_proof_size_for_zkey_buf(
+    const void *zkey, zkpnet_size zkey_size, zkpnet_size *proof_size,
+    char *error, zkpnet_size error_size);
+int rapidsnark_proof_size_for_zkey_file(
+    const char *zkey_path, zkpnet_size *proof_size,
+    char *error, zkpnet_size error_size);
+
+/* The same as the functions whose names begin with groth16_. Their provers can be mixed. */
+int rapidsnark_public_size_for_zkey_buf(
+    const void *zkey, zkpnet_size zkey_size, zkpnet_size *public_size,
+    char *error, zkpnet_size error_size);
+int rapidsnark_public_size_for_zkey_file(
+    const char *zkey_path, zkpnet_size *public_size,
+    char *error, zkpnet_size error_size);
+int rapidsnark_prover_create(
+    void **prover, const void *zkey, zkpnet_size zkey_size,
+    char *error, zkpnet_size error_size);
+int rapidsnark_prover_create_zkey_file(
+    void **prover, const char *zkey_path,
+    char *error, zkpnet_size error_size);
+void rapidsnark_prover_destroy(void *prover);
+int rapidsnark_prover_prove(
+    void *prover, const void *wtns, zkpnet_size wtns_size,
+    char *proof, zkpnet_size *proof_size, char *public_signals, zkpnet_size *public_size,
+    char *error, zkpnet_size error_size);
+
+/* The same as groth16_prover and groth16_prover_zkey_file. */
+int rapidsnark_prove(
+    const void *zkey, zkpnet_size zkey_size, const void *wtns, zkpnet_size wtns_size,
+    char *proof, zkpnet_size *proof_size, char *public_signals, zkpnet_size *public_size,
+    char *error, zkpnet_size error_size);
+int rapidsnark_prove_zkey_file(
     const char *zkey_path, const void *wtns, zkpnet_size wtns_size,
     char *proof, zkpnet_size *proof_size, char *public_signals, zkpnet_size *public_size,
     char *error, zkpnet_size error_size);

@@ -13,8 +13,9 @@ extern "C" {
 /* Checks the contents of proof.json, public.json and verification_key.json, each ending in NUL.
  * The proof can have 4 MiB, and each of the others 64 MiB.
  *
- * VERIFIER_ERROR stands for malformed JSON, a number outside its field, a wrong count of signals or
- * an unusable key. Unless the proof is valid, `error` gets the reason, as in prover.h. */
+ * A signal or a coordinate at or above its modulus gives VERIFIER_INVALID_PROOF. VERIFIER_ERROR
+ * stands for malformed JSON, a wrong count of signals or an unusable key. Unless the proof is valid,
+ * `error` gets the reason, as in prover.h. */
 int groth16_verify(
     const char *proof, const char *public_signals, const char *verification_key,
     char *error, unsigned long error_size);

@@ -6,7 +6,7 @@
 #include "verifier.h"
 
 /* Enough room for any proof on either curve. */
-#define ZKPNET_PROOF_SIZE 1100
+#define ZKPNET_PROOF_SIZE 1120
 
 #ifdef __cplusplus
 extern "C" {

@@ -3,17 +3,18 @@
 
 #![allow(unsafe_code)]
 
+mod any_protocol;
 mod pointers;
 mod results;
 
 use std::ffi::{c_char, c_int, c_ulong};
 
 use zkpnet_embedded::{Circuit, Content, Error, Library};
+use zkpnet_prover::VerifyError;
 use zkpnet_prover::environment::test_keys;
-use zkpnet_prover::{Curve, VerifyError};
 
 use pointers::{In, Out};
-use results::{Outputs, call, code, proof_size_max, public_size_max};
+use results::{Outputs, PROOF_SIZE_MAX, call, code, public_size_max};
 
 /// The variable in which a caller gets a prover.
 type Handle = Out<Out<Circuit>>;
@@ -38,7 +39,7 @@ fn create<'a>(
 
 #[unsafe(no_mangle)]
 extern "C" fn groth16_proof_size(size: Out<u64>) {
-    let _ = size.set("proof_size", proof_size_max(Curve::Bn254));
+    let _ = size.set("proof_size", PROOF_SIZE_MAX);
 }
 
 #[unsafe(no_mangle)]
@@ -210,6 +211,9 @@ extern "C" fn groth16_verify(
     let (code, reason) = match checked {
         Ok(Ok(())) => return 0,
         Ok(Err(reason @ (VerifyError::DoesNotHold | VerifyError::Proof(_)))) => (1, reason.into()),
+        Ok(Err(VerifyError::Json(reason))) if reason.is_beyond_modulus() => {
+            (1, Error::Other(reason.to_string()))
+        }
         Ok(Err(VerifyError::Json(reason))) => {
             (2, Error::Other(format!("the proof or the public signals are malformed: {reason}")))
         }

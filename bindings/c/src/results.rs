@@ -1,9 +1,8 @@
-//! Return codes and output buffers, by the conventions of rapidsnark 0.0.8.
+//! Return codes and output buffers, by the conventions of rapidsnark 0.1.0.
 
 use std::ffi::c_int;
 
 use zkpnet_embedded::{Error, Job, Library};
-use zkpnet_prover::Curve;
 use zkpnet_prover::rapidsnark::{proof_json, public_json};
 
 use crate::pointers::Out;
@@ -11,16 +10,12 @@ use crate::pointers::Out;
 /// No proof is shorter, because its eight coordinates are random.
 const PROOF_SIZE_MIN: u64 = 600;
 
-pub(crate) const fn proof_size_max(curve: Curve) -> u64 {
-    match curve {
-        Curve::Bn254 => 810,
-        Curve::Bls12_381 => 1100,
-    }
-}
+/// rapidsnark reports this size for a Groth16 proof on either curve.
+pub(crate) const PROOF_SIZE_MAX: u64 = 1120;
 
-/// This is rapidsnark's formula, except that `null` gets room for its NUL.
+/// This is rapidsnark's formula.
 pub(crate) fn public_size_max(signals: u32) -> u64 {
-    (82 * u64::from(signals) + 4).max(5)
+    82 * u64::from(signals) + 4
 }
 
 /// Runs a function of the prover, and returns its code.
@@ -74,10 +69,10 @@ impl Outputs {
 
     /// Fills both buffers or neither: go-rapidsnark retries only while one is empty.
     pub(crate) fn prove(self, job: Job<'_>) -> Result<(), Error> {
-        let (signals, description) = (public_json(job.public_signals()), job.description());
+        let signals = public_json(job.public_signals());
         // The next proof can be longer than this one, so a retry needs the upper bounds.
-        let proof = proof_size_max(description.curve);
-        let public = public_size_max(description.public_signals);
+        let proof = PROOF_SIZE_MAX;
+        let public = public_size_max(job.description().public_signals);
         if self.public.fits(&signals) && self.proof.room >= PROOF_SIZE_MIN {
             let points = proof_json(&job.prove()?);
             if self.proof.fits(&points) {
