@@ -10,7 +10,7 @@ const { findCommand, isPassedOn, isWeakCheck, originalFor } = require("./rules.j
 const { isSet, loadAddon, logProof } = require("./system.js");
 
 /** The version of snarkjs whose commands we follow. */
-const FOLLOWED = "0.7.6";
+const FOLLOWED = "0.8.1";
 const [FAILED, WRONG_USAGE] = [1, 99];
 /** Before 0.7, snarkjs gave their files and contracts other names. */
 const RENAMED = ["zKey.exportVerificationKey", "zKey.exportSolidityVerifier"];
@@ -35,7 +35,10 @@ function printVersion(version) {
   }
 }
 
-/** @returns {number | { reason: string, hasAddon: boolean }} The exit code, or why the addon cannot do this. */
+/**
+ * @returns {number | { reason: string, hasAddon: boolean } | { folder: string }} The exit code, why the addon
+ * cannot do this, or an old snarkjs that must repeat a Groth16 export under its own names.
+ */
 function runOwn() {
   const folder = findOriginal();
   let addon;
@@ -49,9 +52,7 @@ function runOwn() {
   const outcome = addon.runAsSnarkjs(["snarkjs", ...hasCommand ? words : []]);
   if (outcome === 0 && ["groth16.fullProve", "groth16.prove"].includes(String(command?.name))) logProof("addon", began);
   // Our own export comes first, because it refuses a test key.
-  if (outcome === 0 && RENAMED.includes(String(command?.name)) && folder && isOlder(folder, "0.7.0")) {
-    return { reason: "scripts for that version expect other names of files and contracts", hasAddon: true };
-  }
+  if (outcome === 0 && RENAMED.includes(String(command?.name)) && folder && isOlder(folder, "0.7.0")) return { folder };
   return typeof outcome === "number" ? outcome : { reason: outcome, hasAddon: true };
 }
 
@@ -75,6 +76,7 @@ async function runOriginal(folder) {
 async function run() {
   const outcome = runOwn();
   if (typeof outcome === "number") return outcome;
+  if ("folder" in outcome) return await runOriginal(outcome.folder);
   const { reason, hasAddon } = outcome;
   if (!hasCommand) return await runOriginal(needOriginal(reason, false));
   if (command && isPassedOn(command.name, !hasAddon)) {

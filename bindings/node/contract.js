@@ -11,10 +11,27 @@ const TAG = /<%([-=_#%]?)(.*?)([-_%]?)%>/s;
 /** @type {Record<string, string>} */
 const ENTITIES = { "&": "&amp;", "<": "&lt;", ">": "&gt;", '"': "&#34;", "'": "&#39;" };
 
-/** @type {(protocol: string, folder?: string) => string} */
-const templatePath = (protocol, folder = findFolder() ?? __dirname) => join(folder, "templates", `verifier_${protocol}.sol.ejs`);
-/** @type {(protocol: string) => string} */
+const CURVES = ["bn128", "bls12381"];
+/** These words are in our Groth16 template, even after a tool has edited it. */
+const OWN_MARK = "`zkpnet zkey export solidityverifier --interface snarkjs`";
+
+/** @type {(name: string, folder?: string) => string} */
+const templatePath = (name, folder = findFolder() ?? __dirname) => join(folder, "templates", `verifier_${name}.sol.ejs`);
+/** @type {(protocol: string) => string} Our files for one protocol all have this text. */
 const ownTemplate = (protocol) => fs.readFileSync(templatePath(protocol), "utf8");
+
+/**
+ * As in snarkjs, a template under the key without a curve is for BN254. Only ours is known to serve both curves.
+ *
+ * @param {Record<string, unknown>} templates
+ * @param {unknown} curve
+ * @returns {string | undefined}
+ */
+function chooseTemplate(templates, curve) {
+  const isForCurve = curve === "bn128" || String(templates.groth16).includes(OWN_MARK);
+  const template = templates[`groth16_${curve}`] ?? (isForCurve && templates.groth16);
+  return typeof template === "string" ? template : undefined;
+}
 
 /**
  * @param {string} template
@@ -60,7 +77,7 @@ function render(template, data) {
   try {
     new Function("locals", ...Object.keys(helpers), `with (locals) {${statements}\n}`)(data, ...Object.values(helpers));
   } catch (error) {
-    throw error === noInclude ? error : wrongArgument(`templates.groth16 failed: ${error}`);
+    throw error === noInclude ? error : wrongArgument(`the template failed: ${error}`);
   }
   return output;
 }
@@ -68,7 +85,7 @@ function render(template, data) {
 /**
  * @param {{
  *   ownContract?: (zkey: any, ...options: any[]) => Promise<string>,
- *   verificationKey: (zkey: any, ...options: any[]) => Promise<object>,
+ *   verificationKey: (zkey: any, ...options: any[]) => Promise<{ curve?: unknown }>,
  * }} engine Only the addon has `ownContract`, which also warns of test keys and oversized contracts.
  * @param {unknown} zkey
  * @param {Record<string, unknown> | null} [templates]
@@ -77,18 +94,19 @@ function render(template, data) {
  */
 async function exportContract({ ownContract, verificationKey }, zkey, templates, ...options) {
   const own = ownTemplate("groth16");
-  const template = templates ? templates.groth16 : own;
-  if (template === own && ownContract) return await ownContract(zkey, ...options);
+  const given = templates || { groth16: own };
+  if (ownContract && CURVES.every((curve) => chooseTemplate(given, curve) === own)) return await ownContract(zkey, ...options);
   // The key comes first, because one for PLONK needs no such template.
   const key = await verificationKey(zkey, ...options);
-  if (typeof template !== "string") {
-    throw wrongArgument("templates.groth16 must be the text of a template: omit templates to get zkpnet's contract");
+  const template = chooseTemplate(given, key.curve);
+  if (template === undefined) {
+    throw wrongArgument(`templates.groth16_${key.curve} must be the text of a template: omit templates to get zkpnet's contract`);
   }
-  return render(template, key);
+  return template === own && ownContract ? await ownContract(zkey, ...options) : render(template, key);
 }
 
 /**
- * Replaces our placeholders with the templates of a real snarkjs. A placeholder has the pragma and
+ * Replaces our placeholders with the templates of a real snarkjs, 0.8 or newer. A placeholder has the pragma and
  * the name that tools edit, so that such an edit is noticed here instead of being lost.
  *
  * @param {Record<string, unknown> | null | undefined} templates
@@ -98,12 +116,14 @@ async function exportContract({ ownContract, verificationKey }, zkey, templates,
 function forOriginal(templates, folder) {
   const result = { ...templates };
   for (const protocol of ["plonk", "fflonk"]) {
-    const path = templatePath(protocol, folder);
-    if (!templates || templates[protocol] === ownTemplate(protocol)) {
-      // An older snarkjs lacks the protocol, and so never asks for its template.
-      if (fs.existsSync(path)) result[protocol] = fs.readFileSync(path, "utf8");
-    } else if (String(templates[protocol]).includes("zkpnet's placeholder")) {
-      throw wrongArgument(`templates.${protocol} is an edited placeholder: read the template from ${path} instead`);
+    for (const name of CURVES.map((curve) => `${protocol}_${curve}`)) {
+      const path = templatePath(name, folder);
+      const given = templates?.[name] ?? templates?.[protocol];
+      if (!templates || given === ownTemplate(protocol)) {
+        result[name] = fs.readFileSync(path, "utf8");
+      } else if (String(given).includes("zkpnet's placeholder")) {
+        throw wrongArgument(`the template for ${name} is an edited placeholder: read it from ${path} instead`);
+      }
     }
   }
   return result;

@@ -118,7 +118,7 @@ export const zKey: Phase & {
   verifyFromR1cs(r1cs: AnyFile, ptau: AnyFile, zkey: AnyFile, ...options: Option[]): Promise<boolean>;
   /** `Key` is inferred if you have your own type for the result. A key for PLONK or FFLONK has other fields. */
   exportVerificationKey<Key>(zkey: AnyFile, ...options: Option[]): Promise<VerificationKey & Record<string, Untyped> & Key>;
-  /** `templates.groth16` is the text of an EJS template, which runs as code. The default is zkpnet's contract. */
+  /** `templates.groth16_bls12381` or `groth16_bn128` is an EJS template, which runs as code. The default is zkpnet's contract. */
   exportSolidityVerifier(zkey: AnyFile, templates?: Untyped, ...options: Option[]): Promise<string>;
   /** As `verifyFromR1cs`, but it trusts the key before the first contribution, and warns of that. */
   verifyFromInit(initial: AnyFile, ptau: AnyFile, zkey: AnyFile, ...options: Option[]): Promise<boolean>;

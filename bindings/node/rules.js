@@ -9,7 +9,7 @@ const { needOriginal } = require("./original.js");
  *   example, make a key that ignores custom gates.
  * - `check`: as `setup`, and only if test keys are allowed.
  * - `any`: whenever we lack the function, or cannot use this kind of file.
- * - `verifier`: as `any`, but only to 0.7.6 or newer.
+ * - `verifier`: as `any`, but only to 0.8 or newer. It covers verifiers, contracts and their calls.
  *
  * @typedef {"never" | "setup" | "check" | "any" | "verifier"} Rule
  */
@@ -19,7 +19,7 @@ const RULES = {
   "groth16.fullProve": ["never", "groth16 fullprove", "g16f", "g16i"],
   "groth16.prove": ["never", "groth16 prove", "g16p", "zpw", "zksnark proof", "proof"],
   "groth16.verify": ["never", "groth16 verify", "g16v", "verify"],
-  "groth16.exportSolidityCallData": ["any", "zkey export soliditycalldata", "zkesc", "generatecall"],
+  "groth16.exportSolidityCallData": ["verifier", "zkey export soliditycalldata", "zkesc", "generatecall"],
   "zKey.verifyFromInit": ["check", "zkey verify init", "zkvi"],
   "zKey.verifyFromR1cs": ["check", "zkey verify", "zkv", "zkvr"],
   "powersOfTau.verify": ["check", "powersoftau verify", "ptv"],
@@ -40,7 +40,7 @@ const RULES = {
   "zKey.bellmanContribute": ["any", "zkey bellman contribute", "zkbc"],
   "zKey.importBellman": ["any", "zkey import bellman", "zkib"],
   "zKey.exportVerificationKey": ["any", "zkey export verificationkey", "zkev"],
-  "zKey.exportSolidityVerifier": ["any", "zkey export solidityverifier", "zkesv", "generateverifier"],
+  "zKey.exportSolidityVerifier": ["verifier", "zkey export solidityverifier", "zkesv", "generateverifier"],
   "zKey.exportJson": ["any", "zkey export json", "zkej"],
   "r1cs.info": ["any", "r1cs info", "ri", "info"],
   "r1cs.print": ["any", "r1cs print", "rp", "print"],
@@ -53,13 +53,13 @@ const RULES = {
   "plonk.prove": ["any", "plonk prove", "pkp"],
   "plonk.fullProve": ["any", "plonk fullprove", "pkf"],
   "plonk.verify": ["verifier", "plonk verify", "pkv"],
-  "plonk.exportSolidityCallData": ["any"],
+  "plonk.exportSolidityCallData": ["verifier"],
   "fflonk.setup": ["any", "fflonk setup", "ffs"],
   "fflonk.prove": ["any", "fflonk prove", "ffp"],
   "fflonk.fullProve": ["any", "fflonk fullprove", "fff"],
   "fflonk.verify": ["verifier", "fflonk verify", "ffv"],
-  "fflonk.exportSolidityCallData": ["any"],
-  "fflonk.exportSolidityVerifier": ["any"],
+  "fflonk.exportSolidityCallData": ["verifier"],
+  "fflonk.exportSolidityVerifier": ["verifier"],
   "file.info": ["any", "file info", "fi"],
 };
 

@@ -148,7 +148,7 @@ test("an abort ends a step that would take years", () => {
 
 test("the command has the aliases, words and exit codes of snarkjs", async () => {
   const lines = [
-    ["--version", 99, /^snarkjs@0\.7\.6\nThis is zkpnet.*Usage: snarkjs/s],
+    ["--version", 99, /^snarkjs@0\.8\.1\nThis is zkpnet.*Usage: snarkjs/s],
     [`g16s ${R1CS} ${PTAU} 0.zkey`, 0, /until you run `snarkjs zkey contribute/],
     ["zkev 0.zkey", 1, /ZKPNET_ALLOW_TEST_KEY=1/],
     ["zkc 0.zkey 1.zkey -e=text -v", 0, /Contribution Hash/],

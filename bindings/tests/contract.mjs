@@ -14,7 +14,7 @@ const [INVALID, UNSUPPORTED] = [{ code: "ZKPNET_INVALID_ARGUMENT" }, { code: "ZK
 const folder = fs.mkdtempSync("contract-");
 process.on("exit", () => fs.rmSync(folder, { recursive: true }));
 
-const templateOf = (protocol, root = "node_modules/snarkjs") => fs.readFileSync(`${root}/templates/verifier_${protocol}.sol.ejs`, "utf8");
+const templateOf = (name) => fs.readFileSync(`node_modules/snarkjs/templates/verifier_${name}.sol.ejs`, "utf8");
 const [own, plonk, fflonk] = ["groth16", "plonk", "fflonk"].map((protocol) => templateOf(protocol));
 const key = JSON.parse(fs.readFileSync("bn128/age_check/verification_key.json"));
 const render = (groth16, data = key) => exportContract({ verificationKey: () => data }, "", { groth16 });
@@ -28,6 +28,8 @@ async function assertAsCommand(zkey) {
   assert.equal(await render(own, await zKey.exportVerificationKey(zkey)), written);
   assert.equal(await zKey.exportSolidityVerifier(zkey), written);
   assert.equal(await zKey.exportSolidityVerifier(zkey, { groth16: edited(own), plonk }), edited(written));
+  const name = `groth16_${(await zKey.exportVerificationKey(zkey)).curve}`;
+  assert.equal(await zKey.exportSolidityVerifier(zkey, { [name]: templateOf(name) }), written);
   return written;
 }
 
@@ -43,7 +45,7 @@ for (const [curve, coordinateBytes] of [["bn128", 32], ["bls12381", 48]]) {
         sections.get(HEADER).writeUInt32LE(signals, numbersAt + 4);
         return sections.set(IC, points.subarray(0, end)).set(C, Buffer.concat([points.subarray(end), sections.get(C)]));
       }));
-      assert.ok(contract.includes(`uint256[${signals || ""}] calldata signals`));
+      assert.ok(contract.includes(`uint256[${signals || (curve === "bn128" ? "" : 1)}] calldata signals`));
     });
   }
 
@@ -68,9 +70,23 @@ test("the template refuses a key for which it would give a wrong contract", asyn
 });
 
 test("only our unchanged template goes to the command, and the options always pass", async () => {
-  const engine = { ownContract: (...given) => `command ${given}`, verificationKey: (...given) => ({ given }) };
-  for (const templates of [undefined, null, { groth16: own, plonk }]) assert.equal(await exportContract(engine, "key", templates, 1), "command key,1");
+  const engine = { ownContract: (...given) => `command ${given}`, verificationKey: (...given) => ({ given, curve: "bn128" }) };
+  for (const templates of [undefined, null, { groth16: own, plonk }, { groth16_bn128: own }]) assert.equal(await exportContract(engine, "key", templates, 1), "command key,1");
   assert.equal(await exportContract(engine, "key", { groth16: "mine <%= given %>" }, 1), "mine key,1");
+});
+
+test("each protocol's template has one text under all its names", () => {
+  for (const protocol of ["groth16", "plonk", "fflonk"]) {
+    for (const curve of ["bn128", "bls12381"]) assert.equal(templateOf(`${protocol}_${curve}`), templateOf(protocol));
+  }
+});
+
+test("the key's curve chooses the template, and one without a curve is for BN254", async () => {
+  const chosen = (curve, templates) => exportContract({ verificationKey: () => ({ curve }) }, "", templates);
+  const all = { groth16: "plain", groth16_bn128: "small", groth16_bls12381: "large" };
+  assert.deepEqual([await chosen("bn128", all), await chosen("bls12381", all)], ["small", "large"]);
+  assert.equal(await chosen("bn128", { groth16: "plain", groth16_bls12381: "large" }), "plain");
+  await assert.rejects(chosen("bls12381", { groth16: "plain", groth16_bn128: "small" }), { ...INVALID, message: /groth16_bls12381/ });
 });
 
 const RENDERED = {
@@ -104,19 +120,22 @@ test("a key for PLONK is reported before the missing template for Groth16", asyn
 
 test("a real snarkjs gets its own templates for our unchanged placeholders", () => {
   fs.mkdirSync(`${folder}/templates`);
-  fs.writeFileSync(`${folder}/templates/verifier_plonk.sol.ejs`, "theirs");
-  assert.deepEqual(forOriginal(Object.freeze({ groth16: own, plonk, fflonk }), folder), { groth16: own, plonk: "theirs", fflonk });
-  fs.writeFileSync(`${folder}/templates/verifier_fflonk.sol.ejs`, "newer");
-  assert.deepEqual(forOriginal(undefined, folder), { plonk: "theirs", fflonk: "newer" });
-  assert.deepEqual(forOriginal({ plonk: "mine", fflonk }, folder), { plonk: "mine", fflonk: "newer" });
-  for (const templates of [{ plonk: edited(plonk) }, { fflonk: edited(fflonk) }]) assert.throws(() => forOriginal(templates, folder), INVALID);
+  const names = ["plonk_bn128", "plonk_bls12381", "fflonk_bn128", "fflonk_bls12381"];
+  for (const name of names) fs.writeFileSync(`${folder}/templates/verifier_${name}.sol.ejs`, name);
+  const theirs = Object.fromEntries(names.map((name) => [name, name]));
+  assert.deepEqual(forOriginal(undefined, folder), theirs);
+  assert.deepEqual(forOriginal(Object.freeze({ groth16: own, plonk, fflonk }), folder), { groth16: own, plonk, fflonk, ...theirs });
+  assert.deepEqual(forOriginal({ plonk: "mine", fflonk_bls12381: fflonk }, folder), { plonk: "mine", fflonk_bls12381: "fflonk_bls12381" });
+  for (const templates of [{ plonk: edited(plonk) }, { fflonk_bls12381: edited(fflonk) }]) assert.throws(() => forOriginal(templates, folder), INVALID);
 });
 
 const command = process.env.PATH.split(path.delimiter).map((it) => path.join(it, "snarkjs")).find(fs.existsSync);
 test("the ejs of a real snarkjs renders the same", { skip: !command && "needs snarkjs on the PATH" }, async () => {
   const program = fs.realpathSync(command);
   const ejs = createRequire(program)("ejs");
-  for (const template of [own, templateOf("groth16", path.resolve(program, "../..")), ...Object.keys(RENDERED)]) {
+  const theirs = path.resolve(program, "../../templates");
+  const name = fs.readdirSync(theirs).find((file) => /^verifier_groth16(_bn128)?\./.test(file));
+  for (const template of [own, fs.readFileSync(`${theirs}/${name}`, "utf8"), ...Object.keys(RENDERED)]) {
     assert.equal(await render(template), ejs.render(template, key));
   }
 });

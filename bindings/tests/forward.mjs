@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
 import fs from "node:fs";
 import test from "node:test";
-import { configure, groth16, plonk, powersOfTau, r1cs, wtns, zKey } from "snarkjs";
+import { configure, fflonk, groth16, plonk, powersOfTau, r1cs, wtns, zKey } from "snarkjs";
 
 const age = (name) => `bn128/age_check/${name}`;
 const isWasm = /--no-addons/.test(process.env.NODE_OPTIONS);
@@ -12,7 +12,7 @@ const ADDON = { skip: isWasm && "needs the addon" };
 const LACKING = { code: "ZKPNET_UNSUPPORTED", message: /\n {2}npm install snarkjs-original@npm:snarkjs / };
 const [FOLDER, WEAK] = ["node_modules/snarkjs-original", "bad/no_contribution_bn128.zkey"];
 
-function install(t, version = "0.7.6") {
+function install(t, version = "0.8.1") {
   t.after(() => fs.rmSync(FOLDER, { recursive: true, force: true }));
   fs.mkdirSync(`${FOLDER}/build`, { recursive: true });
   const main = "./build/main.cjs";
@@ -194,17 +194,29 @@ test("the command passes on its arguments, and has the exit code of snarkjs", (t
   const input = age("input.json");
   const lines = ["PKS a -v", "zkev plonk.zkey", `zkesc ${age("public.json")} plonk.json`, `wc prime.wasm ${input}`];
   for (const line of lines) {
-    assert.equal(command(line), `7 original ${line}\nzkpnet: snarkjs 0.7.6 runs this command, with its own checks\n`);
+    assert.equal(command(line), `7 original ${line}\nzkpnet: snarkjs 0.8.1 runs this command, with its own checks\n`);
   }
 });
 
 test("an old snarkjs writes the exports for its scripts, and verifies nothing", ADDON, (t) => {
   install(t, "0.4.10");
   assert.match(command(`zkev ${age("circuit.zkey")}`), /^7 original/);
+  assert.match(command(`zkesv ${age("circuit.zkey")}`), /^7 original/);
   assert.match(command(`zkesv ${WEAK}`), /^1 error.*`snarkjs zkey contribute/);
   assert.match(command("--version"), /^99 snarkjs@0\.4\.10\n/);
-  assert.match(command("-v Plonk Verify"), /^99 .*0\.7\.6 or newer/s);
-  assert.throws(() => plonk.verify(), /0\.7\.6 or newer/);
+  assert.match(command("zkesv plonk.zkey"), /^99 .*0\.8 or newer/s);
+});
+
+test("snarkjs 0.7.6 verifies nothing, and writes no contract or call", async (t) => {
+  const calls = install(t, "0.7.6");
+  for (const line of ["-v Plonk Verify", "ffv", "zkesv plonk.zkey", `zkesc ${age("public.json")} plonk.json`]) {
+    assert.match(command(line), /^99 .*0\.8 or newer/s, line);
+  }
+  for (const call of [plonk.verify, plonk.exportSolidityCallData, fflonk.verify, fflonk.exportSolidityCallData, fflonk.exportSolidityVerifier]) {
+    assert.throws(() => call(), /0\.8 or newer/);
+  }
+  await assert.rejects(zKey.exportSolidityVerifier("plonk.zkey"), /0\.8 or newer/);
+  assert.deepEqual(calls, []);
 });
 
 test("without snarkjs, the error has the command that installs it", async () => {

@@ -133,7 +133,7 @@ async function assertReplaced({ manager, run }, member, plonk) {
 }
 
 for (const [title, manager] of Object.entries(MANAGERS)) {
-  const replace = [manager.name, "ZKPNET_UNSUPPORTED"], keep = [`The original with ${manager.name}`, "original 0.7.6"];
+  const replace = [manager.name, "ZKPNET_UNSUPPORTED"], keep = [`The original with ${manager.name}`, "original 0.8.1"];
   const variations = {
     "in a project": { isDefault: !manager.linker },
     "in a workspace": { member: "packages/app" },
@@ -196,7 +196,7 @@ test("zkpnet-prover never takes the command, under its own name or as snarkjs", 
   await project.run("npm pkg set dependencies.snarkjs-original=npm:snarkjs");
   await follow(project, "npm", `file:${PROVER}`);
   const { run } = await frozenCopy(project);
-  assert.equal(await run("node probe.js; node_modules/.bin/snarkjs"), `${"addon\n".repeat(4)}original 0.7.6\nthe original command`);
+  assert.equal(await run("node probe.js; node_modules/.bin/snarkjs"), `${"addon\n".repeat(4)}original 0.8.1\nthe original command`);
 });
 
 test("the package from a checkout proves, and has its files where tools look for those of snarkjs", async () => {

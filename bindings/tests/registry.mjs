@@ -27,6 +27,7 @@ const user = (name, field, snarkjs) => ({ ...USER, "package.json": { name, versi
 const STAND_INS = [
   original("0.7.4"),
   original("0.7.6"),
+  original("0.8.1"),
   user("pinned", "dependencies", "0.7.4"),
   user("ranged", "dependencies", "^0.7.0"),
   user("peer", "peerDependencies", "^0.7.0"),
