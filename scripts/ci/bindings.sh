@@ -43,12 +43,13 @@ silently() {
 
 # in_c NAME LIBRARY [ARGUMENT]
 in_c() {
-    cc -O1 -Wall -Wextra -Werror -Iinclude "$1.c" -Llib "$2" -lfr -lfq -lgmp -lm -ldl -pthread -o "$1" && silently "./$1" "${@:3}"
+    cc -O1 -Wall -Wextra -Werror -Iinclude "$1.c" -Llib "$2" -l{,bls12381}{fr,fq} -lgmp -lm -ldl -pthread -o "$1" &&
+        silently "./$1" "${@:3}"
 }
 
 exports_only_the_functions_of_the_headers_and_stays_loaded() {
     grep -ohP '^(int|void) \K\w+' include/*.h | sort > declared
-    [ "$(wc -l < declared)" = 13 ] &&
+    [ "$(wc -l < declared)" = 23 ] &&
         nm --dynamic --defined-only lib/librapidsnark.so | awk '{ print $3 }' | sort | diff declared - &&
         nm --extern-only --defined-only lib/librapidsnark.a | awk '$3 { print $3 }' | sort | diff declared - &&
         readelf --dynamic lib/librapidsnark.so | grep NODELETE > /dev/null &&
