@@ -111,6 +111,10 @@ pub(crate) fn translate(
     let mut canonical = vec![program.clone()];
     canonical.extend(command.split(' ').map(OsString::from).chain(arguments));
     for option in options {
+        if let Some(("ca" | "checkadditions", _)) = name_and_value(option) {
+            warn("--checkadditions has no effect: only snarkjs counts PLONK's constraints");
+            continue;
+        }
         if let Some(name) = without_effect(command, option) {
             warn(&format!("--{name} has no effect on `{command}`"));
             continue;
@@ -236,7 +240,7 @@ fn known_option(word: &OsString) -> Option<Option<OsString>> {
     match name {
         "v" | "verbose" => Some(Some("--verbose".into())),
         "h" | "help" => Some(Some("--help".into())),
-        "protocol" => Some(None),
+        "protocol" | "ca" | "checkadditions" => Some(None),
         _ => Some(Some(format!("{}={value}", with_value(name)?).into())),
     }
 }
@@ -303,6 +307,7 @@ mod tests {
             ("ptc a b --name -- -n c", "powersoftau contribute a b --name= -- -n c"),
             ("ptc a b -e -x7 -n -v", "powersoftau contribute a b --entropy=-x7 --name= --verbose"),
             ("info a", "r1cs info a"),
+            ("-ca info a --checkadditions", "r1cs info a"),
             ("zkey verify r1cs a b c", "zkey verify a b c"),
             ("-v ZKVI a b c", "zkey verify init a b c --verbose"),
             ("zkey new", "groth16 setup"),

@@ -105,9 +105,10 @@ pub(crate) fn print(PrintArgs { r1cs, sym }: &PrintArgs) -> Result<Verdict> {
     let mut file = open("r1cs", &r1cs.into(), R1csFile::open_to_show)?;
     let sym = sym.clone().unwrap_or_else(|| r1cs.with_extension("sym"));
     let names = names_of_wires(&sym, file.header().wires)?;
-    let term = |(wire, coefficient): (u32, BigUint)| {
-        let factor = Some(coefficient.to_string()).filter(|it| it != "1");
-        factor.unwrap_or_default() + &names[wire as usize]
+    let term = |(wire, coefficient): (u32, BigUint)| match (wire, coefficient.to_string()) {
+        (0, constant) => constant,
+        (_, factor) if factor == "1" => names[wire as usize].clone(),
+        (_, factor) => factor + &names[wire as usize],
     };
     let printed = each_constraint(&mut file, |sums| {
         let [a, b, c] = sums.map(|sum| sum.into_iter().map(term).collect::<Vec<_>>().join(" +"));

@@ -2,17 +2,18 @@
 
 use super::json::Json;
 use super::numbers::{Montgomery, decimal};
+use super::points::Points;
 use crate::files::open_key;
 use crate::place::Input;
 use anyhow::Result;
-use serde_json::{Value, json};
-use zkpnet_circom::{Curve, Part, Zkey};
+use serde_json::Value;
+use zkpnet_circom::{Part, Zkey};
 use zkpnet_prover::files::Reader;
 
 pub(super) fn write(input: &Input, json: &mut Json<'_>) -> Result<()> {
     let mut key = open_key(input)?;
     let (header, curve) = (key.header(), key.header().curve);
-    let points = Points { curve, field: Montgomery::new(curve.base_modulus(), 1) };
+    let points = Points::new(curve);
     json.member("protocol").value("groth16")?;
     json.member("n8q").value(curve.base_modulus().len())?;
     json.member("q").value(decimal(curve.base_modulus()))?;
@@ -32,11 +33,11 @@ pub(super) fn write(input: &Input, json: &mut Json<'_>) -> Result<()> {
     ] {
         json.member(name).value(points.projective(point))?;
     }
-    json.member("IC").array(|json| points.write(&mut key, Part::Ic, json))?;
+    write_points(&mut key, Part::Ic, &points, json.member("IC"))?;
     write_coefficients(&mut key, json.member("ccoefs"))?;
     [("A", Part::A), ("B1", Part::B1), ("B2", Part::B2), ("C", Part::L), ("hExps", Part::H)]
         .into_iter()
-        .try_for_each(|(name, part)| json.member(name).array(|it| points.write(&mut key, part, it)))
+        .try_for_each(|(name, part)| write_points(&mut key, part, &points, json.member(name)))
 }
 
 fn write_coefficients(key: &mut Zkey<Reader>, json: &mut Json<'_>) -> Result<()> {
@@ -53,37 +54,25 @@ fn write_coefficients(key: &mut Zkey<Reader>, json: &mut Json<'_>) -> Result<()>
     Ok(entries.end()?)
 }
 
-struct Points {
-    curve: Curve,
-    field: Montgomery,
-}
-
-impl Points {
-    fn write(&self, key: &mut Zkey<Reader>, part: Part, json: &mut Json<'_>) -> Result<()> {
-        let public = key.header().public_signals;
-        let mut list = key.part(part)?;
+fn write_points(
+    key: &mut Zkey<Reader>,
+    part: Part,
+    points: &Points,
+    json: &mut Json<'_>,
+) -> Result<()> {
+    let curve = key.header().curve;
+    let public = key.header().public_signals;
+    let mut list = key.part(part)?;
+    let mut point = vec![0; if part == Part::B2 { curve.g2_bytes() } else { curve.g1_bytes() }];
+    json.array(|json| {
         // The index of a point is its wire, and the public wires have none in this list.
         if part == Part::L && list.left() > 0 {
             (0..=public).try_for_each(|_| json.value(Value::Null))?;
         }
-        let length = if part == Part::B2 { self.curve.g2_bytes() } else { self.curve.g1_bytes() };
-        let mut point = vec![0; length];
         while list.left() > 0 {
             list.fill(&mut point)?;
-            json.value(self.projective(&point))?;
+            json.value(points.projective(&point))?;
         }
         Ok(())
-    }
-
-    fn projective(&self, point: &[u8]) -> Value {
-        let numbers = point.chunks(self.curve.base_modulus().len());
-        let numbers: Vec<String> = numbers.map(|it| self.field.decimal(it)).collect();
-        let is_infinity = point.iter().all(|byte| *byte == 0);
-        match (numbers.split_at(numbers.len() / 2), is_infinity) {
-            (([x], [y]), false) => json!([x, y, "1"]),
-            (([_], [_]), true) => json!(["0", "1", "0"]),
-            ((x, y), false) => json!([x, y, ["1", "0"]]),
-            (_, true) => json!([["0", "0"], ["1", "0"], ["0", "0"]]),
-        }
-    }
+    })
 }

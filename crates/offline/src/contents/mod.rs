@@ -5,6 +5,7 @@ pub(super) mod constraints;
 mod json;
 mod key;
 mod numbers;
+mod points;
 mod powers;
 
 use crate::console::Console;
@@ -44,7 +45,7 @@ pub(super) enum ConstraintsExport {
 
 #[derive(Debug, clap::Subcommand)]
 pub(super) enum PowersExport {
-    /// Verify the file, and write its contributions and one number for each point as JSON
+    /// Verify the file, and write its contributions and its points as JSON
     Json {
         /// The powers of tau
         ptau: PathBuf,

@@ -1,9 +1,8 @@
 //! The contents of a `.ptau` file.
-//!
-//! snarkjs shows each point and each hash as one number: it takes the first 32 bytes for a scalar.
 
 use super::json::Json;
-use super::numbers::{Montgomery, decimal};
+use super::numbers::decimal;
+use super::points::Points;
 use crate::console::Console;
 use crate::files::open_powers;
 use crate::place::Input;
@@ -22,23 +21,19 @@ pub(super) fn write(input: &Input, json: &mut Json<'_>, console: &Console) -> Re
         Step::new(progress, stop).verify_powers(file.as_any_file(), TestKeys::Allow)
     })?;
     let (curve, power, is_prepared) = (file.curve(), file.power(), file.is_prepared());
-    let field = Montgomery::new(curve.scalar_modulus(), 1);
-    let number = |bytes: &[u8]| field.decimal(&bytes[..32]);
+    let points = Points::new(curve);
     json.member("q").value(decimal(curve.base_modulus()))?;
     json.member("power").value(power)?;
-    let records = (1_u32..).zip(file.contributions()?).zip(responses);
-    json.member("contributions").list(records, |json, ((id, record), response)| {
-        json.object(|json| {
-            write_contribution(&record, &response.contribution.hash, &number, json)?;
-            json.member("id").value(id)
-        })
+    let records = file.contributions()?.into_iter().zip(responses);
+    json.member("contributions").list(records, |json, (record, response)| {
+        json.object(|json| write_contribution(&record, &response.contribution.hash, &points, json))
     })?;
     let mut write_points = |json: &mut Json<'_>, list: PowersList, first: u64, count: usize| {
-        let mut points = file.list_from(list, first)?;
+        let mut section = file.list_from(list, first)?;
         let mut point = vec![0; if list.is_in_g2() { curve.g2_bytes() } else { curve.g1_bytes() }];
         json.list(0..count, |json, _| {
-            points.fill(&mut point)?;
-            json.value(number(&point))
+            section.fill(&mut point)?;
+            json.value(points.projective(&point))
         })
     };
     for (name, list) in CONTRIBUTED.into_iter().zip(PowersList::CONTRIBUTED) {
@@ -46,8 +41,11 @@ pub(super) fn write(input: &Input, json: &mut Json<'_>, console: &Console) -> Re
     }
     if is_prepared {
         for (name, (_, list)) in PREPARED.into_iter().zip(PowersList::PREPARED) {
-            json.member(name)
-                .list(0..=power, |json, it| write_points(json, list, (1 << it) - 1, 1 << it))?;
+            // Each level has twice the points of the one before.
+            let levels = (list.points(power) + 1).ilog2();
+            json.member(name).list(0..levels, |json, level| {
+                write_points(json, list, (1 << level) - 1, 1 << level)
+            })?;
         }
     }
     Ok(())
@@ -56,38 +54,36 @@ pub(super) fn write(input: &Input, json: &mut Json<'_>, console: &Console) -> Re
 fn write_contribution(
     record: &PowersContribution,
     response: &[u8; 64],
-    number: &dyn Fn(&[u8]) -> String,
+    points: &Points,
     json: &mut Json<'_>,
 ) -> Result<()> {
     let [tau1, alpha1, beta1] = &record.secrets1;
-    json.member("tauG1").value(number(tau1))?;
-    json.member("tauG2").value(number(&record.tau2))?;
-    json.member("alphaG1").value(number(alpha1))?;
-    json.member("betaG1").value(number(beta1))?;
-    json.member("betaG2").value(number(&record.beta2))?;
+    json.member("tauG1").value(points.projective(tau1))?;
+    json.member("tauG2").value(points.projective(&record.tau2))?;
+    json.member("alphaG1").value(points.projective(alpha1))?;
+    json.member("betaG1").value(points.projective(beta1))?;
+    json.member("betaG2").value(points.projective(&record.beta2))?;
     let mut proofs =
         ["tau", "alpha", "beta"].into_iter().zip(&record.ratios).zip(&record.products2);
     json.member("key").object(|json| {
         proofs.try_for_each(|((name, [base, product]), product2)| {
             json.member(name).object(|json| {
-                json.member("g1_s").value(number(base))?;
-                json.member("g1_sx").value(number(product))?;
-                json.member("g2_spx").value(number(product2))
+                json.member("g1_s").value(points.projective(base))?;
+                json.member("g1_sx").value(points.projective(product))?;
+                json.member("g2_spx").value(points.projective(product2))
             })
         })
     })?;
-    json.member("partialHash").value(number(&record.partial_hash))?;
-    json.member("nextChallenge").value(number(&record.next_challenge))?;
+    json.member("partialHash").value(hex::encode(record.partial_hash))?;
+    json.member("nextChallenge").value(hex::encode(record.next_challenge))?;
+    json.member("responseHash").value(hex::encode(response))?;
     json.member("type").value(u8::from(record.is_beacon))?;
-    json.member("responseHash").value(number(response))?;
     if let Some(name) = &record.name {
         json.member("name").value(name.as_str())?;
     }
     if let Some(beacon) = &record.beacon {
         json.member("numIterationsExp").value(beacon.iterations_log)?;
-        // In snarkjs, a short value leaves the rest of the previous number in place.
-        let rest = response.get(beacon.value.len()..).unwrap_or_default();
-        json.member("beaconHash").value(number(&[&beacon.value, rest].concat()))?;
+        json.member("beaconHash").value(hex::encode(&beacon.value))?;
     }
     Ok(())
 }

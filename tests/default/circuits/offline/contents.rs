@@ -4,6 +4,7 @@ use super::ceremony::fixture;
 use super::{Folder, json_in};
 use crate::circuits::{CURVES, age_check, fixtures};
 use serde_json::json;
+use zkpnet_circom::Curve;
 use zkpnet_test_support::programs::digest;
 use zkpnet_test_support::system::assert_private;
 
@@ -43,6 +44,41 @@ fn powers_that_are_not_prepared_have_fewer_lists() {
     folder.ends(0, "ptej new.ptau new.json");
     let powers = folder.json("new.json");
     assert_eq!((powers["tauG1"].as_array().unwrap().len(), powers.get("lTauG1")), (7, None));
+    assert_eq!(powers["tauG1"][0], json!(["1", "2", "1"]));
+}
+
+#[test]
+fn powers_are_shown_with_points_hexadecimal_hashes_and_every_level() {
+    let folder = Folder::new();
+    folder.copy(&fixture("bls12381-cut.ptau"), "pot.ptau");
+    folder.ends(0, "ptej pot.ptau pot.json");
+    let powers = folder.json("pot.json");
+    let last = powers["contributions"].as_array().unwrap().last().unwrap();
+    assert_eq!(last["tauG2"], powers["tauG2"][1]);
+    assert_eq!(last["tauG2"][2], json!(["1", "0"]));
+    assert_eq!(last["responseHash"].as_str().unwrap().len(), 128);
+    let levels = ["lTauG1", "lTauG2"].map(|name| powers[name].as_array().unwrap().len());
+    assert_eq!(levels, [4, 3]);
+}
+
+#[test]
+fn a_constant_is_printed_as_its_value() {
+    let folder = Folder::new();
+    let words = |words: &[u32]| Vec::from_iter(words.iter().flat_map(|word| word.to_le_bytes()));
+    let term = |wire, coefficient| words(&[wire, coefficient, 0, 0, 0, 0, 0, 0, 0]);
+    // Two wires, and the constraint (7 + b) · 1 = 2b.
+    let header = [
+        words(&[1, 3, 1, 64, 0, 32]),
+        Curve::Bls12_381.scalar_modulus().to_vec(),
+        words(&[2, 0, 0, 1, 2, 0, 1]),
+    ];
+    let sums = [(2, [term(0, 7), term(1, 1)].concat()), (1, term(0, 1)), (1, term(1, 2))];
+    let sums = sums.map(|(count, terms)| [words(&[count]), terms].concat()).concat();
+    let file = [b"r1cs".to_vec(), header.concat(), words(&[2, sums.len() as u32, 0]), sums];
+    let labels = words(&[3, 16, 0, 0, 0, 1, 0]);
+    folder.write("circuit.r1cs", [file.concat(), labels].concat());
+    folder.write("circuit.sym", "1,1,0,main.b\n");
+    folder.says(0, "r1cs print", "[ 7 +main.b ] * [ 1 ] - [ 2main.b ] = 0");
 }
 
 #[test]

@@ -50,6 +50,15 @@ fn an_option_without_effect_gets_a_warning_that_does_not_quote_it() {
 }
 
 #[test]
+fn the_option_for_plonks_counts_gives_the_usual_ones_and_a_warning() {
+    let folder = with_powers();
+    for line in ["r1cs info -ca", "--checkadditions info circuit.r1cs"] {
+        let said = folder.ends(0, line);
+        assert!(said.contains("# of Constraints: 6") && said.contains("only snarkjs"), "{said}");
+    }
+}
+
+#[test]
 fn a_command_that_we_lack_is_named() {
     for (line, name) in [
         ("PLONK setup a b c", "plonk setup"),
