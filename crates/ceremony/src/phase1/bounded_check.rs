@@ -1,6 +1,6 @@
 //! Verifies the record of the first phase for the check of a key, with bounded work.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::io::{Read, Seek};
 use std::sync::{Mutex, PoisonError};
 
@@ -77,22 +77,11 @@ fn verify<E: Engine>(
 ) -> Result<(), SetupError> {
     // The caller's progress counts only the points of the key.
     let watch = Watch { progress: &KeygenProgress::default(), stop };
-    let challenge = remembered_challenge::<E>(power, watch)?;
+    let challenge = first_challenge::<E>(power, watch)?;
     let is_quick = has_quick_beacons(records);
     let derive = |beacon: &Beacon| match published::hashed(beacon) {
         Some(hash) => Ok(Some(HashRng::from_hash(&hash))),
         None => is_quick.then(|| HashRng::from_beacon(beacon, watch)).transpose(),
     };
     transcript::verify(records, challenge, end, &derive, watch).map(drop)
-}
-
-/// A small file can claim a power whose first challenge takes minutes. There are only 56 of them.
-fn remembered_challenge<E: Engine>(power: u32, watch: Watch<'_>) -> Result<[u8; 64], SetupError> {
-    static KNOWN: Mutex<BTreeMap<(u8, u32), [u8; 64]>> = Mutex::new(BTreeMap::new());
-    let (place, all) =
-        ((E::CURVE as u8, power), || KNOWN.lock().unwrap_or_else(PoisonError::into_inner));
-    let known = published::first_challenge(E::CURVE, power).or_else(|| all().get(&place).copied());
-    let challenge = known.map_or_else(|| first_challenge::<E>(power, watch), Ok)?;
-    all().insert(place, challenge);
-    Ok(challenge)
 }

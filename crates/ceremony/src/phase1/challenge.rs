@@ -9,6 +9,7 @@ use zkpnet_groth16_core::curves::Engine;
 use zkpnet_groth16_core::points::{all_to_be, to_zkey};
 use zkpnet_groth16_core::progress::Watch;
 
+use super::published::{self, STORED_FROM};
 use crate::{Output, StepError};
 
 /// Copies of a generator that are written or hashed at once.
@@ -28,7 +29,7 @@ pub(crate) fn new_powers<E: Engine>(
     watch: Watch<'_>,
 ) -> Result<[u8; 64], StepError> {
     check_power::<E>(power)?;
-    watch.progress.expect(2 * points_to_hash(power));
+    watch.progress.expect(points_to_repeat(power) + points_to_hash(power));
     let chunks = [
         to_zkey(&[E::G1Affine::generator()]).repeat(PIECE),
         to_zkey(&[E::G2Affine::generator()]).repeat(PIECE),
@@ -44,9 +45,14 @@ pub(crate) fn new_powers<E: Engine>(
     Ok(first_challenge::<E>(power, watch)?)
 }
 
+/// What [`repeat`] counts as progress for all lists.
+fn points_to_repeat(power: u32) -> usize {
+    List::CONTRIBUTED.iter().map(|list| list.points(power).div_ceil(HASHED_PER_POINT)).sum()
+}
+
 /// What [`first_challenge`] counts as progress.
 pub(crate) fn points_to_hash(power: u32) -> usize {
-    List::CONTRIBUTED.iter().map(|list| list.points(power).div_ceil(HASHED_PER_POINT)).sum()
+    if power < STORED_FROM { points_to_repeat(power) } else { 0 }
 }
 
 /// The hash that the first contribution responds to.
@@ -54,6 +60,10 @@ pub(crate) fn first_challenge<E: Engine>(
     power: u32,
     watch: Watch<'_>,
 ) -> Result<[u8; 64], LoadError> {
+    published::first_challenge(E::CURVE, power).map_or_else(|| computed::<E>(power, watch), Ok)
+}
+
+fn computed<E: Engine>(power: u32, watch: Watch<'_>) -> Result<[u8; 64], LoadError> {
     let chunks = [
         all_to_be(&[E::G1Affine::generator()]).repeat(PIECE),
         all_to_be(&[E::G2Affine::generator()]).repeat(PIECE),
@@ -82,4 +92,43 @@ fn repeat<X: From<LoadError>>(
         watch.advance(count.div_ceil(HASHED_PER_POINT))?;
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use ark_bls12_381::Bls12_381;
+    use ark_bn254::Bn254;
+    use zkpnet_groth16_core::progress::{KeygenProgress, Stop};
+
+    use super::*;
+
+    #[test]
+    fn no_large_challenge_is_computed() {
+        let stop = Stop::new();
+        // A computation would end with an error.
+        stop.stop();
+        let watch = Watch { progress: &KeygenProgress::default(), stop: &stop };
+        let mut seen = BTreeSet::new();
+        for challenge in [first_challenge::<Bn254>, first_challenge::<Bls12_381>] {
+            assert!(challenge(20, watch).is_err());
+            for power in 21..=POWER_MAX {
+                assert!(seen.insert(challenge(power, watch).unwrap()));
+                assert_eq!(points_to_hash(power), 0);
+            }
+        }
+    }
+
+    #[test]
+    #[ignore = "is slow"]
+    fn the_smallest_stored_challenges_are_those_that_we_compute() {
+        fn on<E: Engine>() {
+            let watch = Watch { progress: &KeygenProgress::default(), stop: &Stop::new() };
+            let stored = published::first_challenge(E::CURVE, STORED_FROM);
+            assert_eq!(stored, Some(computed::<E>(STORED_FROM, watch).unwrap()));
+        }
+        on::<Bn254>();
+        on::<Bls12_381>();
+    }
 }

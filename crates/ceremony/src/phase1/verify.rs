@@ -51,11 +51,9 @@ pub(crate) fn verify<E: Engine>(
         other => Ok(other?),
     };
     let of_lagrange = usize::from(file.is_prepared()) * ((18 + 2 * WEIGHT_IN_G2) << power);
-    let known = published::first_challenge(E::CURVE, ceremony_power);
-    let of_challenge = if known.is_some() { 0 } else { points_to_hash(ceremony_power) };
-    let of_lists = of_challenge + points_to_check(power) + of_lagrange;
+    let of_lists = points_to_hash(ceremony_power) + points_to_check(power) + of_lagrange;
     watch.progress.expect(transcript::points_to_verify(&records).saturating_add(of_lists));
-    let challenge = known.map_or_else(|| first_challenge::<E>(ceremony_power, watch), Ok)?;
+    let challenge = first_challenge::<E>(ceremony_power, watch)?;
     let end = Reached::<E> { in_g1: [tau1, alpha1, beta1], tau2, beta2 };
     let derive = |beacon: &Beacon| match published::hashed(beacon) {
         Some(hash) => Ok(Some(HashRng::from_hash(&hash))),

@@ -19,7 +19,7 @@ use zkpnet_test_keys::{open, section};
 use super::setups::{file, r1cs, verify};
 use super::weak_keys;
 use crate::phase1::bounded_check;
-use crate::ptau::{Powers, root_of_unity};
+use crate::ptau::{Powers, PowersFile, root_of_unity};
 use crate::{SetupError, check_beacon_work};
 
 /// The domain of the fixtures.
@@ -193,13 +193,18 @@ fn a_setup_that_breaks_one_row_fails_with_the_reason() {
 }
 
 #[test]
-#[ignore = "needs the paths of Hermez's and PSE's .ptau files in PUBLIC_PTAU"]
+#[ignore = "needs the paths of published .ptau files in PUBLIC_PTAU"]
 fn the_first_phase_is_admitted_with_public_ptau() {
+    fn admit<E: Engine>(file: &mut PowersFile<'_>) {
+        let powers = Powers::<E>::read(file, 2, TestKeys::Refuse).unwrap();
+        bounded_check::check(powers.tau1.unwrap(), &powers, file, &Stop::new()).unwrap();
+    }
     for path in std::env::split_paths(&std::env::var_os("PUBLIC_PTAU").unwrap()) {
         let mut file = Ptau::open(fs::File::open(path).unwrap()).unwrap();
         check_beacon_work(&mut file).unwrap();
-        let file = &mut file.as_any_file();
-        let powers = Powers::<Bn254>::read(file, 2, TestKeys::Refuse).unwrap();
-        bounded_check::check(powers.tau1.unwrap(), &powers, file, &Stop::new()).unwrap();
+        match file.curve() {
+            Curve::Bn254 => admit::<Bn254>(&mut file.as_any_file()),
+            Curve::Bls12_381 => admit::<Bls12_381>(&mut file.as_any_file()),
+        }
     }
 }
