@@ -8,6 +8,8 @@ pub(super) mod input_check;
 pub(super) mod keys;
 mod known_keys;
 pub(super) mod powers;
+mod public_hashes;
+mod public_powers;
 
 use crate::test_keys::TestKeyOption;
 use clap::builder::{PossibleValue, TypedValueParser};

@@ -1,6 +1,7 @@
 //! `zkpnet powersoftau`: the first phase of a ceremony.
 
 use super::contributor::{Participant, build_on, say_beacon};
+use super::public_powers::open_and_identify;
 use super::{Files, NewArgs, PowersCommand, PrepareCommand, VerifyPowersArgs};
 use crate::console::Console;
 use crate::files::{open_powers, say_unchecked, write_step};
@@ -87,7 +88,7 @@ pub(crate) fn prepare(old: &Input, mut new: Target<'_>, console: &Console) -> an
 }
 
 pub(crate) fn verify(ptau: &Input, test_keys: TestKeys, console: &Console) -> anyhow::Result<()> {
-    let mut powers = open_powers(ptau)?;
+    let mut powers = open_and_identify(ptau, console)?;
     let check = |choice| {
         console.long_step("verifying the powers", |progress, stop| {
             Step::new(progress, stop).verify_powers(powers.as_any_file(), choice)

@@ -123,6 +123,20 @@ fn a_file_of_100_gb_is_refused_for_its_headers() {
 }
 
 #[test]
+fn a_file_cut_from_a_large_ceremony_is_checked_at_once_and_its_name_proves_nothing() {
+    let folder = Folder::new();
+    let name = "pot28_bls12381_0008_prepared_08.ptau";
+    folder.copy(&fixture("bls12381-cut.ptau"), name);
+    let said = folder.ends(0, &format!("powersoftau verify {name}"));
+    assert!(said.contains("but not its hash") && said.contains("Powers of Tau Ok!"), "{said}");
+    // With this power, it has the header of a public file, and so is hashed.
+    let mut content = std::fs::read(folder.path(name)).unwrap();
+    content[76] = 8;
+    folder.write("pot.ptau", content);
+    folder.says(1, "powersoftau verify pot.ptau", "pot.ptau is none of snarkjs' public files");
+}
+
+#[test]
 fn default_names_and_aliases_lead_to_a_verified_key_and_entropy_is_kept_nowhere() {
     let folder = with_powers();
     folder.says(0, "ri", "# of Constraints: 6\n");
