@@ -167,7 +167,7 @@ class ExportedProof(TypedDict):
     arguments: NotRequired[Any]
     """The arguments of that function."""
     snarkjs_arguments: NotRequired[Any]
-    """For `evm` on BN254, `[a, b, c, signals]` for a contract that snarkjs has made."""
+    """For `evm`, `[a, b, c, signals]` for a contract that snarkjs has made."""
 
 
 class Task(TypedDict):

@@ -3,6 +3,7 @@
 //! [`solidity`] makes a contract for one circuit. `contracts/` has one for each curve that serves
 //! all circuits: it takes the [`key`] in its constructor. Both answer the same [`calldata`].
 
+use serde_json::{Value, json};
 use zkpnet_circom::{Curve, G1Point, G2Point, KeyPoints, ProofPoints};
 
 use crate::number::{negative, padded};
@@ -44,17 +45,51 @@ pub fn calldata(proof: &ProofPoints, signals: &[[u8; 32]]) -> Vec<u8> {
     call
 }
 
+/// The types of the arguments of snarkjs' `verifyProof(a, b, c, signals)`.
+///
+/// Solidity has no `uint256[0]`. Without signals, snarkjs takes one zero on BLS12-381. On BN254 its
+/// contract does not compile then, and ours takes the empty list that its calldata has.
+#[must_use]
+pub fn snarkjs_types(curve: Curve, signals: usize) -> [String; 4] {
+    let list = format!("[{}]", signals.max(1));
+    let shapes = match (curve, signals) {
+        (Curve::Bls12_381, _) => ["[4]", "[8]", "[4]", &list],
+        (Curve::Bn254, 0) => ["[2]", "[2][2]", "[2]", "[]"],
+        (Curve::Bn254, _) => ["[2]", "[2][2]", "[2]", &list],
+    };
+    shapes.map(|shape| format!("uint256{shape}"))
+}
+
+/// The arguments of the types [`snarkjs_types`]. The points are the words of [`proof`].
+#[must_use]
+pub fn snarkjs_arguments(proof: &ProofPoints, signals: &[[u8; 32]]) -> [Value; 4] {
+    let prefixed = |word: &[u8]| format!("0x{}", hex::encode(word));
+    let words: Vec<_> = self::proof(proof).chunks(32).map(prefixed).collect();
+    let big_endian = |signal: &[u8; 32]| Vec::from_iter(signal.iter().rev().copied());
+    let mut signals: Vec<_> = signals.iter().map(|signal| prefixed(&big_endian(signal))).collect();
+    match proof.curve {
+        Curve::Bls12_381 => {
+            if signals.is_empty() {
+                signals.push(prefixed(&word(0)));
+            }
+            [json!(words[..4]), json!(words[4..12]), json!(words[12..]), json!(signals)]
+        }
+        Curve::Bn254 => {
+            let b = json!([words[2..4], words[4..6]]);
+            [json!(words[..2]), b, json!(words[6..]), json!(signals)]
+        }
+    }
+}
+
 /// The functions that the contract for one circuit exports.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Interface {
-    /// `verifyProof(bytes,uint256[])`. On BN254, also the function of [`Self::Snarkjs`].
+    /// `verifyProof(bytes,uint256[])`, and the function of [`Self::Snarkjs`].
     #[default]
     Full,
     /// Only the public `verifyProof(a, b, c, signals)`, as in the contracts of snarkjs.
-    ///
-    /// The points are the words of [`proof`], so a coordinate of BLS12-381 takes two. Without
-    /// signals, the last argument is an empty `uint256[]`, because Solidity has no `uint256[0]`.
+    /// It takes [`snarkjs_arguments`].
     Snarkjs,
 }
 
@@ -75,14 +110,12 @@ pub fn solidity_with(key: &KeyPoints, name: &str, interface: Interface) -> Strin
         .replace("for any circuit. `zkpnet` encodes the key and the proofs.", "for one circuit.")
         .replace(general_name(curve), &contract_name(name));
     let check = check(key, signals);
-    let source = match (interface, curve) {
+    let source = match interface {
         // Build scripts search for snarkjs' pragma. The mark of the assembly needs Solidity 0.8.13.
-        (Interface::Snarkjs, _) => (head + &function_of_points(curve, signals, &check))
+        Interface::Snarkjs => (head + &function_of_points(curve, signals, &check))
             .replace("^0.8.20", ">=0.7.0 <0.9.0")
             .replace(" (\"memory-safe\")", ""),
-        // A second function of this name would take `contract.verifyProof` from users of ethers 5.
-        (Interface::Full, Curve::Bls12_381) => head + &function_of_bytes(curve, signals, &check),
-        (Interface::Full, Curve::Bn254) => format!(
+        Interface::Full => format!(
             "{head}{}\n{}\n    function groth16Holds(uint256[{}] memory words) private view \
              returns (bool) {{\n        {check}\n    }}\n",
             function_of_points(curve, signals, "return groth16Holds(words);"),
@@ -97,7 +130,12 @@ pub fn solidity_with(key: &KeyPoints, name: &str, interface: Interface) -> Strin
 const CODE_BYTES_MAX: usize = 24_576;
 
 /// The code of the contract of [`solidity`] without its signals. `solar` needs up to 600 less.
-const FIXED_CODE_BYTES: usize = 2_975;
+const fn fixed_code_bytes(curve: Curve) -> usize {
+    match curve {
+        Curve::Bls12_381 => 4_200,
+        Curve::Bn254 => 2_975,
+    }
+}
 
 /// The code that each public signal adds: the digits of its point, and 9 bytes of instructions for
 /// each of the point's words. `solar` needs about 20 more to decode an array of fixed length.
@@ -109,7 +147,7 @@ const fn signal_code_bytes(curve: Curve) -> usize {
 #[must_use]
 pub fn size_warning(key: &KeyPoints) -> Option<String> {
     let signals = key.ic.len().saturating_sub(1);
-    let max = (CODE_BYTES_MAX - FIXED_CODE_BYTES) / signal_code_bytes(key.curve);
+    let max = (CODE_BYTES_MAX - fixed_code_bytes(key.curve)) / signal_code_bytes(key.curve);
     (signals > max).then(|| {
         format!(
             "a Solidity verifier for {signals} public signals outgrows the 24,576 bytes of a \
@@ -146,23 +184,26 @@ fn contract_name(circuit: &str) -> String {
 /// `sed`. It reads its arguments by name, because an heir can have them anywhere in the calldata.
 fn function_of_points(curve: Curve, signals: usize, check: &str) -> String {
     let proof = proof_words(curve);
-    let (point, all) = (proof / 4, proof + signals);
-    let (length, of_signals) = match signals {
-        0 => (String::new(), "if (signals.length != 0) return false;".to_owned()),
-        _ => (
-            signals.to_string(),
-            format!("for (uint256 i = 0; i < {signals}; i++) words[{proof} + i] = signals[i];"),
-        ),
+    let all = proof + signals;
+    let [a, b, c, list] = snarkjs_types(curve, signals);
+    let of_signals = match (curve, signals) {
+        (Curve::Bls12_381, 0) => "if (signals[0] != 0) return false;".to_owned(),
+        (Curve::Bn254, 0) => "if (signals.length != 0) return false;".to_owned(),
+        _ => format!("for (uint256 i = 0; i < {signals}; i++) words[{proof} + i] = signals[i];"),
     };
+    let rows: &[_] = match curve {
+        Curve::Bls12_381 => &[("a", 4), ("b", 8), ("c", 4)],
+        Curve::Bn254 => &[("a", 2), ("b[0]", 2), ("b[1]", 2), ("c", 2)],
+    };
+    let places = rows.iter().flat_map(|(name, length)| (0..*length).map(move |at| (name, at)));
     let mut of_points = String::new();
-    for word in 0..proof {
-        let name = ["a", "b[0]", "b[1]", "c"][word / point];
-        of_points += &format!("        words[{word}] = {name}[{}];\n", word % point);
+    for (word, (name, at)) in places.enumerate() {
+        of_points += &format!("        words[{word}] = {name}[{at}];\n");
     }
     format!(
         "    /// True if the proof is valid for these public signals.
-    function verifyProof(uint256[{point}] calldata a, uint256[{point}][2] calldata b, \
-         uint256[{point}] calldata c, uint256[{length}] calldata signals) public view returns (bool) {{
+    function verifyProof({a} calldata a, {b} calldata b, {c} calldata c, \
+         {list} calldata signals) public view returns (bool) {{
         uint256[{all}] memory words;
 {of_points}        {of_signals}
         {check}

@@ -1,6 +1,6 @@
 //! Writes proofs, verifying keys and public signals in the formats of other programs.
 //!
-//! This crate only converts representations. It does not check that a point is on its curve, and it
+//! This crate only converts representations. It refuses no point that is off its curve, and it
 //! verifies no proof. To make or verify proofs, use the crate `zkpnet-prover`.
 
 #![warn(clippy::exhaustive_enums, clippy::exhaustive_structs)]

@@ -15,6 +15,17 @@ pub(crate) fn negative(curve: Curve, number: &[u8]) -> Vec<u8> {
     padded(&negative.to_bytes_be(), number.len())
 }
 
+/// Whether `y² = x³ + b`. The point at infinity has no such coordinates.
+pub(crate) fn is_on_curve(curve: Curve, point: &G1Point) -> bool {
+    let modulus = BigUint::from_bytes_le(curve.base_modulus());
+    let b: u8 = match curve {
+        Curve::Bls12_381 => 4,
+        Curve::Bn254 => 3,
+    };
+    let [x, y] = [&point.x, &point.y].map(|number| BigUint::from_bytes_be(number));
+    y.pow(2) % &modulus == (x.pow(3) + b) % &modulus
+}
+
 /// `x / z²` and `y / z³`, for numbers of Fp2. Both are 0 for the point at infinity, whose `z` is 0.
 pub(crate) fn from_jacobian(curve: Curve, point: [[Vec<u8>; 2]; 3]) -> [[Vec<u8>; 2]; 2] {
     let q = &BigUint::from_bytes_le(curve.base_modulus());

@@ -10,7 +10,8 @@ use serde_json::Value;
 use serde_json::value::RawValue;
 use zkpnet_circom::{Coordinate, Curve, G1Point, G2Point, KeyPoints, ProofPoints, parse_json};
 
-use crate::number::{from_jacobian, is_zero, padded, width};
+use crate::evm;
+use crate::number::{from_jacobian, is_on_curve, is_zero, padded, width};
 use crate::pairing::{Target, alpha_beta};
 
 /// The largest key or list of signals. It fits a key with 250,000 public signals on either curve.
@@ -88,19 +89,16 @@ pub fn public_json(signals: &[[u8; 32]]) -> String {
 
 /// The arguments of `verifyProof`, as `snarkjs zkey export soliditycalldata` prints them.
 ///
-/// On BN254, the contracts of snarkjs and of [`crate::evm::solidity`] take them. On BLS12-381, a
-/// coordinate is too large for these arguments: use [`crate::evm::calldata`].
+/// The contracts of snarkjs and of [`evm::solidity`] take them.
 #[must_use]
 pub fn solidity_calldata(proof: &ProofPoints, signals: &[[u8; 32]]) -> String {
-    let hex = |number: BigUint| format!("\"0x{number:064x}\"");
-    let pair = |numbers: [&Coordinate; 2]| {
-        format!("[{}]", numbers.map(|number| hex(BigUint::from_bytes_be(number))).join(", "))
-    };
-    let [a, c] = [&proof.a, &proof.c].map(|point| pair([&point.x, &point.y]));
-    let [x, y] = [&proof.b.x, &proof.b.y].map(|[c0, c1]| pair([c1, c0]));
-    let signals: Vec<_> =
-        signals.iter().map(|signal| hex(BigUint::from_bytes_le(signal))).collect();
-    format!("{a},[{x},{y}],{c},[{}]", signals.join(","))
+    let [a, b, c, signals] = evm::snarkjs_arguments(proof, signals);
+    let points = format!("{a},{b},{c}");
+    match proof.curve {
+        Curve::Bls12_381 => format!("{points},{signals}"),
+        // Only here, snarkjs puts a space between the two words of a pair.
+        Curve::Bn254 => format!("{},{signals}", points.replace(r#"",""#, r#"", ""#)),
+    }
 }
 
 /// `verification_key.json`. It has no `vk_alphabeta_12` if alpha or beta is not in its group.
@@ -134,7 +132,7 @@ pub fn verification_key_json(key: &KeyPoints) -> String {
     })
 }
 
-/// Reads `proof.json`. Without `curve`, as rapidsnark writes it, the proof is on BN254.
+/// Reads `proof.json`. Without `curve`, as rapidsnark writes it, the points tell the curve.
 ///
 /// # Errors
 /// If the file is too large, no JSON, or a field is missing or wrong.
@@ -142,15 +140,15 @@ pub fn read_proof(json: &[u8]) -> Result<ProofPoints, ReadError> {
     read_proof_on(json, Curve::Bn254)
 }
 
-/// Reads `proof.json` for a key on `curve`. A file that names a known curve is read on that one,
-/// and the verifier then reports that the curves differ.
+/// Reads `proof.json` for a key on `curve`. If its `curve`, or else its points, show another one,
+/// it is read on that, and the verifier then reports that the curves differ.
 ///
 /// # Errors
 /// As [`read_proof`].
 pub fn read_proof_on(json: &[u8], curve: Curve) -> Result<ProofPoints, ReadError> {
     let file = File(parse(json, PROOF_BYTES_MAX, parse_json)?);
     file.expect("pi_a", "the proof")?;
-    let curve = file.curve().unwrap_or(curve);
+    let curve = file.curve().ok().or_else(|| file.curve_of_proof()).unwrap_or(curve);
     Ok(ProofPoints {
         curve,
         a: file.field("pi_a")?.affine(curve)?.g1(curve)?,
@@ -355,6 +353,14 @@ impl File {
             _ => Err(wrong("curve", "is neither bn128 nor bls12381")),
         }
     }
+
+    /// The curve on which A or C lies. One is enough, so that an error can name the damaged other.
+    fn curve_of_proof(&self) -> Option<Curve> {
+        Curve::ALL.into_iter().find(|&curve| {
+            let read = |name| self.field(name).and_then(|point| point.g1(curve));
+            ["pi_a", "pi_c"].into_iter().flat_map(read).any(|point| is_on_curve(curve, &point))
+        })
+    }
 }
 
 /// A value, and where it stands in the file.
@@ -508,20 +514,33 @@ mod tests {
     }
 
     #[test]
-    fn a_proof_without_a_curve_is_on_bn254() {
-        let json = file(Curve::Bn254, "proof.json").replace("\"curve\"", "\"other\"");
-        assert_eq!(read_proof(json.as_bytes()).unwrap().curve, Curve::Bn254);
+    fn a_proof_without_a_curve_is_on_that_of_its_points() {
+        for curve in Curve::ALL {
+            let proof = fixtures::example(curve).proof;
+            let named = file(curve, "proof.json");
+            for json in [named.replace("\"curve\"", "\"other\""), named] {
+                assert_eq!(read_proof(json.as_bytes()).unwrap(), proof);
+                for key in Curve::ALL {
+                    assert_eq!(read_proof_on(json.as_bytes(), key).unwrap(), proof);
+                }
+            }
+        }
     }
 
     #[test]
-    fn a_proof_without_a_curve_is_on_that_of_the_key() {
+    fn a_damaged_proof_without_a_curve_is_not_taken_for_one_on_the_other() {
         for curve in Curve::ALL {
-            let (proof, json) = (fixtures::example(curve).proof, file(curve, "proof.json"));
-            let without = json.replace("\"curve\"", "\"other\"");
-            assert_eq!(read_proof_on(without.as_bytes(), curve).unwrap(), proof);
+            let mut json: Value = serde_json::from_str(&file(curve, "proof.json")).unwrap();
+            json.as_object_mut().unwrap().remove("curve");
+            json["pi_a"][0] = BigUint::from_bytes_le(curve.base_modulus()).to_string().into();
             for key in Curve::ALL {
-                assert_eq!(read_proof_on(json.as_bytes(), key).unwrap(), proof);
+                let error = read_proof_on(json.to_string().as_bytes(), key).unwrap_err();
+                assert!(error.to_string().starts_with("pi_a[0] is not below"), "{error}");
             }
+            // Where no point tells, the key does.
+            json["pi_a"][0] = "5".into();
+            json["pi_c"][0] = "5".into();
+            assert_eq!(read_proof_on(json.to_string().as_bytes(), curve).unwrap().curve, curve);
         }
     }
 
@@ -560,6 +579,22 @@ mod tests {
         let points = r#"["0x1", "0x2"],[["0x3", "0x4"],["0x5", "0x6"]],["0x7", "0x8"]"#;
         assert_eq!(short(&signals), format!(r#"{points},["0x9","0xa"]"#));
         assert_eq!(short(&[]), format!("{points},[]"));
+    }
+
+    #[test]
+    fn on_bls12_381_calldata_has_two_words_for_each_coordinate() {
+        let wide = |low: u8| [vec![0xf], vec![0; 31], vec![low]].concat();
+        let point = |x: u8, y: u8| G1Point { x: wide(x), y: wide(y) };
+        let b = G2Point { x: [wide(3), wide(4)], y: [wide(5), wide(6)] };
+        let proof = ProofPoints { curve: Curve::Bls12_381, a: point(1, 2), b, c: point(7, 8) };
+        let signals = read_public(br#"["9", "10"]"#, proof.curve).unwrap();
+        let short = |signals| {
+            let text = solidity_calldata(&proof, signals);
+            text.replace(&format!("0x{}", "0".repeat(63)), "").replace('"', "")
+        };
+        let points = "[f,1,f,2],[f,3,f,4,f,5,f,6],[f,7,f,8]";
+        assert_eq!(short(&signals), format!("{points},[9,a]"));
+        assert_eq!(short(&[]), format!("{points},[0]"));
     }
 
     #[test]

@@ -10,10 +10,9 @@ use crate::output_file::{check_outputs, write_files};
 use crate::place::Input;
 use crate::test_keys::admit;
 use crate::typed_file::{json_and_text, read_json};
-use crate::{Verdict, print_line, print_warning};
+use crate::{Verdict, print_line};
 use anyhow::Context as _;
 use std::time::Instant;
-use zkpnet_circom::Curve;
 use zkpnet_export::{evm, snarkjs};
 use zkpnet_groth16::circom::{LoadError, TestKeys, Verifier};
 use zkpnet_prover::binding::Code;
@@ -86,11 +85,6 @@ pub(super) fn print_calldata(args: &CalldataArgs) -> anyhow::Result<Verdict> {
     let signals =
         snarkjs::read_public_in_any_base(json_and_text(&args.public)?.1.as_bytes(), proof.curve)
             .with_context(|| args.public.display().to_string())?;
-    if proof.curve == Curve::Bls12_381 {
-        print_warning(
-            "a contract for BLS12-381 takes two words for each coordinate, and not this form",
-        );
-    }
     print_line(&snarkjs::solidity_calldata(&proof, &signals)).context("cannot write the output")?;
     Ok(Verdict::Done)
 }

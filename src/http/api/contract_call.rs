@@ -22,16 +22,10 @@ impl ContractCall {
 
     /// A call of snarkjs' `verifyProof(a, b, c, signals)`.
     pub(super) fn with_points(proof: &ProofPoints, signals: &[[u8; 32]]) -> Self {
-        let words: Vec<String> = evm::proof(proof).chunks(32).map(prefixed).collect();
-        let parts: Vec<&[String]> = words.chunks(words.len() / 4).collect();
-        let point = format!("uint256[{}]", words.len() / 4);
-        // Solidity has no `uint256[0]`.
-        let length = if signals.is_empty() { String::new() } else { signals.len().to_string() };
-        let pair = format!("{point}[2]");
-        let list = format!("uint256[{length}]");
+        let [a, b, c, list] = evm::snarkjs_types(proof.curve, signals.len());
         Self {
-            abi: abi(&[("a", &point), ("b", &pair), ("c", &point), ("signals", &list)]),
-            arguments: json!([parts[0], [parts[1], parts[2]], parts[3], words_of(signals)]),
+            abi: abi(&[("a", &a), ("b", &b), ("c", &c), ("signals", &list)]),
+            arguments: json!(evm::snarkjs_arguments(proof, signals)),
         }
     }
 }

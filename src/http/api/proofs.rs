@@ -15,7 +15,7 @@ use std::sync::Arc;
 use zkpnet_actors::coordinator::raft_node::Consistency;
 use zkpnet_actors::coordinator::tasks::{GetTask, TaskView};
 use zkpnet_api::{ExportResponse, ExportedProof, ProofFormat};
-use zkpnet_circom::{Curve, ProofPoints};
+use zkpnet_circom::ProofPoints;
 use zkpnet_export::{arkworks, evm, gnark, snarkjs};
 use zkpnet_groth16::circom::{Proof, Verifier};
 use zkpnet_ledger::{Circuit, Task, TaskState};
@@ -97,8 +97,8 @@ pub(crate) async fn export_proof(call: Call, path: Path<String>) -> ApiResult {
 }
 
 pub(super) fn exported(format: Format, proof: &ProofPoints, signals: &[[u8; 32]]) -> ExportedProof {
-    let snarkjs_arguments = (matches!(format, Format::Evm) && proof.curve == Curve::Bn254)
-        .then(|| ContractCall::with_points(proof, signals).arguments);
+    let snarkjs_arguments =
+        matches!(format, Format::Evm).then(|| ContractCall::with_points(proof, signals).arguments);
     let contract_call = match format {
         Format::Evm | Format::EvmGeneral => Some(ContractCall::with_bytes(proof, signals)),
         Format::EvmSnarkjs => Some(ContractCall::with_points(proof, signals)),

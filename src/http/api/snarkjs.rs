@@ -81,10 +81,7 @@ pub(super) fn read_signal(field: &str, json: &Json) -> Result<Bytes32, FieldErro
 /// Reads the content of `proof.json`.
 pub(super) fn read_proof(field: &str, json: Json) -> Result<ProofPoints, FieldError> {
     let proof = value(json).to_string();
-    let read = |curve| snarkjs::read_proof_on(proof.as_bytes(), curve);
-    // rapidsnark and iden3's clients leave out the curve. Coordinates of BLS12-381 are too large
-    // for BN254.
-    read(Curve::Bn254).or_else(|error| read(Curve::Bls12_381).map_err(|_| refusal(field, &error)))
+    snarkjs::read_proof(proof.as_bytes()).map_err(|error| refusal(field, &error))
 }
 
 /// Reads the content of `verification_key.json`.

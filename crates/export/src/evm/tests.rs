@@ -106,7 +106,7 @@ contract Heir is Groth16Verifier {
         uint256[ALL] calldata ignored,
         uint256[3] calldata signals,
         uint256[POINT] calldata c,
-        uint256[POINT][2] calldata b,
+        uint256[SECOND] calldata b,
         uint256[POINT] calldata a
     ) external view returns (uint256) {
         uint256[2] memory answers;
@@ -118,7 +118,8 @@ contract Heir is Groth16Verifier {
 }
 ";
 
-const HEIRS: [(&str, Curve, Interface); 3] = [
+const HEIRS: [(&str, Curve, Interface); 4] = [
+    ("heir-full-bls12-381", Curve::Bls12_381, Interface::Full),
     ("heir-full-bn254", Curve::Bn254, Interface::Full),
     ("heir-snarkjs-bn254", Curve::Bn254, Interface::Snarkjs),
     ("heir-snarkjs-bls12-381", Curve::Bls12_381, Interface::Snarkjs),
@@ -127,32 +128,44 @@ const HEIRS: [(&str, Curve, Interface); 3] = [
 /// Fills in the lengths of the arrays for a proof with three signals.
 fn sized(text: &str, curve: Curve) -> String {
     let words = proof_words(curve);
-    text.replace("ALL", &(words + 3).to_string()).replace("POINT", &(words / 4).to_string())
+    text.replace("ALL", &(words + 3).to_string())
+        .replace("POINT", &(words / 4).to_string())
+        .replace("[SECOND]", if curve == Curve::Bn254 { "[2][2]" } else { "[8]" })
 }
 
-/// `solar` 0.2.0 decodes an argument that is a nested array as one word. So it gets B as a flat
-/// array. That changes the selector, but no other byte of a call.
+/// `solar` 0.2.0 decodes an argument that is a nested array as one word. So on BN254 it gets B as
+/// a flat array. That changes the selector, but no other byte of a call.
 fn with_flat_b(text: &str) -> String {
-    let row = if text.contains("uint256[4][2]") { 4 } else { 2 };
-    text.replace(&format!("uint256[{row}][2]"), &format!("uint256[{}]", 2 * row))
-        .replace("b[0][", "b[")
-        .replace("b[1][", &format!("b[{row} + "))
+    text.replace("uint256[2][2]", "uint256[4]").replace("b[0][", "b[").replace("b[1][", "b[2 + ")
 }
 
 fn selector(signature: &str) -> Vec<u8> {
     keccak256(with_flat_b(signature))[..4].to_vec()
 }
 
-fn without_signals() -> Example {
-    simulated::<ark_bn254::Bn254>(Curve::Bn254, 0)
+fn with_signals(curve: Curve, signals: usize) -> Example {
+    match curve {
+        Curve::Bls12_381 => simulated::<ark_bls12_381::Bls12_381>(curve, signals),
+        Curve::Bn254 => simulated::<ark_bn254::Bn254>(curve, signals),
+    }
 }
+
+/// A call with the output of `soliditycalldata`. Arrays of a fixed length are just their words.
+fn call_of_snarkjs(signature: &str, proof: &ProofPoints, signals: &[[u8; 32]]) -> Vec<u8> {
+    let arguments = crate::snarkjs::solidity_calldata(proof, signals);
+    let words = arguments.split("0x").skip(1).flat_map(|word| hex::decode(&word[..64]).unwrap());
+    selector(signature).into_iter().chain(words).collect()
+}
+
+const VERIFY: &str = "verifyProof(uint256[POINT],uint256[SECOND],uint256[POINT],uint256[3])";
 
 /// The name and the source of each contract in `contracts/compiled/`.
 fn sources() -> Vec<(String, String)> {
-    let mut sources = vec![("no-signals".to_owned(), solidity(&without_signals().key, ""))];
+    let mut sources = Vec::new();
     for curve in Curve::ALL {
         sources.extend([
             (general_name(curve).to_owned(), contract(curve).to_owned()),
+            (format!("no-signals-{curve}"), solidity(&with_signals(curve, 0).key, "")),
             (format!("age-check-{curve}"), solidity(&fixtures::example(curve).key, "age-check")),
         ]);
     }
@@ -297,30 +310,36 @@ fn the_contracts_refuse_other_lengths() {
 
 #[test]
 #[ignore = "needs ZKPNET_EVM"]
-fn a_contract_on_bn254_answers_callers_of_snarkjs() {
-    let Example { proof, signals, .. } = fixtures::example(Curve::Bn254);
-    let [_, mut chain] = contracts(Curve::Bn254);
-    let mut call = selector("verifyProof(uint256[2],uint256[2][2],uint256[2],uint256[3])");
-    let arguments = crate::snarkjs::solidity_calldata(&proof, &signals);
-    // Arrays of a fixed length are encoded as their words, one after the other.
-    call.extend(arguments.split("0x").skip(1).flat_map(|word| hex::decode(&word[..64]).unwrap()));
-    assert!(chain.accepts(call.clone()));
-    *call.last_mut().unwrap() ^= 1;
-    assert!(!chain.accepts(call.clone()));
-    call.pop();
-    assert!(!chain.accepts(call));
+fn a_contract_answers_callers_of_snarkjs() {
+    for curve in Curve::ALL {
+        let Example { proof, signals, .. } = fixtures::example(curve);
+        let [_, mut chain] = contracts(curve);
+        let mut call = call_of_snarkjs(&sized(VERIFY, curve), &proof, &signals);
+        assert!(chain.accepts(call.clone()));
+        *call.last_mut().unwrap() ^= 1;
+        assert!(!chain.accepts(call.clone()));
+        call.pop();
+        assert!(!chain.accepts(call));
+    }
+}
+
+#[test]
+fn on_bls12_381_one_signal_or_none_gives_the_selector_of_snarkjs() {
+    for signals in [0, 1] {
+        let types = snarkjs_types(Curve::Bls12_381, signals).join(",");
+        assert_eq!(hex::encode(&keccak256(format!("verifyProof({types})"))[..4]), "0e1f9a8f");
+    }
 }
 
 #[test]
 #[ignore = "needs ZKPNET_EVM"]
 fn an_heir_gets_the_verdict_on_the_proof_that_it_passes() {
-    let claim = "claim(uint256[ALL],uint256[3],uint256[POINT],uint256[POINT][2],uint256[POINT])";
-    let verify = "verifyProof(uint256[POINT],uint256[POINT][2],uint256[POINT],uint256[3])";
+    let claim = "claim(uint256[ALL],uint256[3],uint256[POINT],uint256[SECOND],uint256[POINT])";
     for (name, curve, interface) in HEIRS {
         let Example { proof, signals, .. } = fixtures::example(curve);
         let mut chain = Chain::new(compiled(name), "Prague").unwrap();
         assert_eq!(chain.accepts(calldata(&proof, &signals)), interface == Interface::Full);
-        let [claim, verify] = [claim, verify].map(|it| selector(&sized(it, curve)));
+        let [claim, verify] = [claim, VERIFY].map(|signature| selector(&sized(signature, curve)));
         let signals = signals.iter().flat_map(|signal| signal.iter().rev().copied()).collect();
         let good = [g1(curve, &proof.a), g2(curve, &proof.b), g1(curve, &proof.c), signals];
         let mut check = |ignored: &[Vec<u8>], passed: &[Vec<u8>], is_valid: bool| {
@@ -347,9 +366,22 @@ fn an_heir_gets_the_verdict_on_the_proof_that_it_passes() {
 
 #[test]
 #[ignore = "needs ZKPNET_EVM"]
-fn without_public_signals_the_last_argument_is_an_empty_list() {
-    let Example { proof, .. } = without_signals();
-    let mut chain = Chain::new(compiled("no-signals"), "Prague").unwrap();
+fn on_bls12_381_without_public_signals_the_last_argument_is_one_zero() {
+    let Example { proof, .. } = with_signals(Curve::Bls12_381, 0);
+    let mut chain = Chain::new(compiled("no-signals-bls12-381"), "Prague").unwrap();
+    let signature = "verifyProof(uint256[4],uint256[8],uint256[4],uint256[1])";
+    assert!(chain.accepts(call_of_snarkjs(signature, &proof, &[])));
+    assert!(chain.accepts(calldata(&proof, &[])));
+    assert!(!chain.accepts(call_of_snarkjs(signature, &proof, &[[1; 32]])));
+    let wrong = ProofPoints { a: proof.c.clone(), ..proof };
+    assert!(!chain.accepts(call_of_snarkjs(signature, &wrong, &[])));
+}
+
+#[test]
+#[ignore = "needs ZKPNET_EVM"]
+fn on_bn254_without_public_signals_the_last_argument_is_an_empty_list() {
+    let Example { proof, .. } = with_signals(Curve::Bn254, 0);
+    let mut chain = Chain::new(compiled("no-signals-bn254"), "Prague").unwrap();
     let selector = selector("verifyProof(uint256[2],uint256[2][2],uint256[2],uint256[])");
     let call = |proof: &ProofPoints, signals: usize| {
         let list = [word(9 * 32), word(signals), vec![0; 32 * signals]].concat();
@@ -366,7 +398,7 @@ fn the_interface_of_snarkjs_has_the_lines_that_build_scripts_edit() {
         let source = solidity_with(&fixtures::example(curve).key, "groth16", Interface::Snarkjs);
         assert!(source.contains("\npragma solidity >=0.7.0 <0.9.0;\n"));
         let heads: Vec<_> = source.lines().filter(|it| it.contains("verifyProof")).collect();
-        let head = "    function verifyProof(uint256[POINT] calldata a, uint256[POINT][2] calldata b, \
+        let head = "    function verifyProof(uint256[POINT] calldata a, uint256[SECOND] calldata b, \
             uint256[POINT] calldata c, uint256[3] calldata signals) public view returns (bool) {";
         assert_eq!(heads, [sized(head, curve)]);
         for absent in ["calldataload", "calldatacopy", "memory-safe"] {
@@ -448,10 +480,7 @@ fn one_contract_serves_any_number_of_signals() {
     for curve in Curve::ALL {
         let mut row = format!("| {curve} |");
         for signals in [0, 1, 3, 16, 100] {
-            let Example { proof, key, mut signals } = match curve {
-                Curve::Bls12_381 => simulated::<ark_bls12_381::Bls12_381>(curve, signals),
-                Curve::Bn254 => simulated::<ark_bn254::Bn254>(curve, signals),
-            };
+            let Example { proof, key, mut signals } = with_signals(curve, signals);
             let mut chain = contracts(curve).into_iter().next().unwrap();
             chain.replace_key(super::key(&key));
             let (answer, gas) = chain.call(calldata(&proof, &signals));
@@ -471,7 +500,7 @@ fn one_contract_serves_any_number_of_signals() {
 fn the_estimate_of_a_contracts_size_follows_the_compiled_code() {
     for curve in Curve::ALL {
         let (key, code) = (fixtures::example(curve).key, compiled(&format!("age-check-{curve}")));
-        let estimate = FIXED_CODE_BYTES + 3 * signal_code_bytes(curve);
+        let estimate = fixed_code_bytes(curve) + 3 * signal_code_bytes(curve);
         assert!((estimate - 600..=estimate).contains(&code.len()), "{curve}: {}", code.len());
         let [second, third] = [2, 3].map(|signal| {
             let end = &key.ic[signal].y[16..];
@@ -485,7 +514,7 @@ fn the_estimate_of_a_contracts_size_follows_the_compiled_code() {
 
 #[test]
 fn a_contract_that_is_too_large_gets_a_warning() {
-    for (curve, max) in [(Curve::Bls12_381, 163), (Curve::Bn254, 263)] {
+    for (curve, max) in [(Curve::Bls12_381, 154), (Curve::Bn254, 263)] {
         let mut key = fixtures::example(curve).key;
         key.ic.resize(1 + max, key.alpha.clone());
         assert_eq!(size_warning(&key), None);

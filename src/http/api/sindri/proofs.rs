@@ -17,8 +17,7 @@ use actix_web::web::Path;
 use std::collections::BTreeMap;
 use zkpnet_actors::coordinator::raft_node::Consistency;
 use zkpnet_actors::coordinator::tasks::{Cancel, GetTask, ListTasks, TaskError, TaskView};
-use zkpnet_circom::Curve;
-use zkpnet_export::{evm, snarkjs};
+use zkpnet_export::snarkjs;
 use zkpnet_ledger::{Task, TaskFilter, TaskState, TaskStatus};
 use zkpnet_macros::api_object;
 
@@ -73,7 +72,7 @@ pub(super) struct ProofInfo {
     public: Option<Vec<String>>,
     /// The key for snarkjs.
     verification_key: Option<serde_json::Value>,
-    /// The arguments of the contract's `verifyProof`, as snarkjs writes them. Only on BN254.
+    /// The arguments of the contract's `verifyProof`, as snarkjs writes them.
     smart_contract_calldata: Option<String>,
     has_verification_key: bool,
     has_smart_contract_calldata: bool,
@@ -200,11 +199,12 @@ pub(crate) async fn get_proof(call: Call, path: Path<String>) -> ApiResult {
     let mut info = ProofInfo::of(&view.task, Team::of(&call.state, &call.caller), &call.sight());
     if let Some(finished) = FinishedProof::of(&call.state, &view)? {
         let FinishedProof { key, proof, signals } = &finished;
-        info.has_smart_contract_calldata = key.curve() == Curve::Bn254;
+        info.has_smart_contract_calldata = true;
         info.proof = includes.0.then(|| json(&snarkjs::proof_json(proof)));
         let public = || serde_json::from_str(&snarkjs::public_json(signals)).unwrap_or_default();
         info.public = includes.1.then(public);
-        info.smart_contract_calldata = includes.2.then(|| arguments(&finished)).flatten();
+        info.smart_contract_calldata =
+            includes.2.then(|| snarkjs::solidity_calldata(proof, signals));
         let key = || json(&snarkjs::verification_key_json(key.points()));
         info.verification_key = includes.3.then(key);
         if info.proof.is_some() && info.public.is_some() {
@@ -219,21 +219,6 @@ pub(crate) async fn get_proof(call: Call, path: Path<String>) -> ApiResult {
 async fn task(state: &AppState, caller: &Caller, id: &str) -> Result<TaskView, Problem> {
     let (tenant, consistency) = (caller.tenant, Consistency::Linearizable);
     Ok(state.tasks.get(GetTask { tenant, task: task_id(id)?, consistency }).await?)
-}
-
-/// The arguments of `verifyProof` in a contract of snarkjs, as `snarkjs` prints them. `None` if the
-/// proof is not on BN254.
-fn arguments(FinishedProof { proof, signals, .. }: &FinishedProof) -> Option<String> {
-    let number = |bytes: &[u8]| format!("\"0x{}\"", hex::encode(bytes));
-    let coordinates: Vec<String> = evm::proof(proof).chunks(32).map(number).collect();
-    // Those of BLS12-381 take twice as many words.
-    let [a0, a1, b0, b1, b2, b3, c0, c1] = coordinates.as_slice() else { return None };
-    let signals: Vec<String> = signals
-        .iter()
-        .map(|signal| number(&signal.iter().rev().copied().collect::<Vec<u8>>()))
-        .collect();
-    let signals = signals.join(",");
-    Some(format!("[{a0}, {a1}],[[{b0}, {b1}],[{b2}, {b3}]],[{c0}, {c1}],[{signals}]"))
 }
 
 /// Get a proof's status, for clients of Sindri

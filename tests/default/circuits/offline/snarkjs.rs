@@ -151,17 +151,37 @@ fn the_key_the_contract_and_its_arguments_are_exported() {
 }
 
 #[test]
+fn calldata_on_bls12_381_has_flat_lists_even_if_the_proof_names_no_curve() {
+    let folder = Folder::new();
+    let mut proof = json_in(&age_check("bls12381", "proof.json"));
+    folder.write("proof.json", proof.to_string());
+    folder.write("public.json", r#"["18"]"#);
+    let printed = folder.ends(0, "zkey export soliditycalldata");
+    let call: Vec<Vec<String>> = serde_json::from_str(&format!("[{printed}]")).unwrap();
+    assert_eq!(call.iter().map(Vec::len).collect::<Vec<_>>(), [4, 8, 4, 1]);
+    let real: BigUint = proof["pi_b"][0][0].as_str().unwrap().parse().unwrap();
+    assert_eq!(call[1][..2].concat().replace("0x", ""), format!("{real:0128x}"));
+
+    proof.as_object_mut().unwrap().remove("curve");
+    folder.write("proof.json", proof.to_string());
+    assert_eq!(folder.ends(0, "zkey export soliditycalldata"), printed);
+}
+
+#[test]
 fn the_interface_of_snarkjs_is_one_public_function() {
-    let folder = Folder::with_circuit("bn128");
-    for (option, count) in [("", 2), (" --interface snarkjs circuit_final.zkey", 1)] {
-        folder.ends(0, &format!("zkey export solidityverifier{option}"));
-        let source = folder.text("verifier.sol");
-        let heads: Vec<_> =
-            source.lines().filter(|it| it.contains("function verifyProof(")).collect();
-        assert_eq!(heads.len(), count, "{source}");
-        assert!(heads[0].contains("(uint256[2] ") && heads[0].contains(") public "), "{source}");
+    for (curve, b) in [("bls12381", "uint256[8] calldata b"), ("bn128", "uint256[2][2] calldata b")]
+    {
+        let folder = Folder::with_circuit(curve);
+        for (option, count) in [("", 2), (" --interface snarkjs circuit_final.zkey", 1)] {
+            folder.ends(0, &format!("zkey export solidityverifier{option}"));
+            let source = folder.text("verifier.sol");
+            let heads: Vec<_> =
+                source.lines().filter(|line| line.contains("function verifyProof(")).collect();
+            assert_eq!(heads.len(), count, "{source}");
+            assert!(heads[0].contains(b) && heads[0].contains(") public "), "{source}");
+        }
+        folder.says(99, "zkesv --interface other", "full, snarkjs");
     }
-    folder.says(99, "zkesv --interface other", "full, snarkjs");
 }
 
 #[test]
