@@ -89,6 +89,10 @@ pub enum Diagnostic {
     Assertion,
     /// The inputs have other names than the program expects.
     Names,
+    /// A sanity check has found an index out of bounds.
+    Index,
+    /// A sanity check has found a divisor of zero.
+    Divisor,
 }
 
 /// What the supervisor tells the worker.

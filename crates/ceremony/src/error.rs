@@ -3,7 +3,7 @@
 use std::io;
 
 use thiserror::Error;
-use zkpnet_circom::{Curve, FormatError};
+use zkpnet_circom::{Curve, CurveMismatch, FormatError};
 use zkpnet_groth16_core::LoadError;
 
 /// Why a step of a ceremony fails.
@@ -112,17 +112,9 @@ pub enum SetupError {
         /// What is wrong with the point.
         defect: &'static str,
     },
-    /// The powers of tau are for another curve than the constraints.
-    #[error(
-        "the .ptau file is for {powers}, and the constraints are for {constraints}: use a .ptau \
-         file for {constraints}"
-    )]
-    Curve {
-        /// The curve of the powers of tau.
-        powers: Curve,
-        /// The curve of the constraints.
-        constraints: Curve,
-    },
+    /// The powers of tau or the first key are for another curve than the circuit.
+    #[error(transparent)]
+    Curve(#[from] CurveMismatch),
     /// The powers of tau are for smaller circuits.
     #[error(
         "the .ptau file has powers of tau up to 2^{power}, and the circuit needs 2^{needed}: use \

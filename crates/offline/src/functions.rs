@@ -197,7 +197,7 @@ fn is_unsuitable(error: &anyhow::Error) -> bool {
     use SetupError::{Curve, NotPrepared};
     matches!(
         error.downcast_ref(),
-        Some(StepError::TooSmall { .. } | StepError::Input(Curve { .. } | NotPrepared))
+        Some(StepError::TooSmall { .. } | StepError::Input(Curve(_) | NotPrepared))
     )
 }
 

@@ -12,7 +12,7 @@ use crate::{Verdict, print_warning};
 use anyhow::ensure;
 use std::io::Cursor;
 use zeroize::Zeroizing;
-use zkpnet_circom::{Curve, InputError, Witness};
+use zkpnet_circom::{Artifact, Curve, CurveMismatch, InputError, Witness};
 use zkpnet_groth16::circom::check_witness;
 use zkpnet_prover::WitnessError;
 use zkpnet_prover::binding::{self, Code};
@@ -88,7 +88,12 @@ pub(super) fn check(file: &Input, witness: &Input, console: &Console) -> anyhow:
     r1cs.require_distinct_wires()
         .map_err(|error| Coded(Code::of_file(false), format!("{file}: {error}")))?;
     let witness = read_values(witness)?;
-    Ok(match console.step("checking the witness", |_| check_witness(&r1cs, &witness)) {
+    let constraints = (Artifact::Constraints, r1cs.curve);
+    let checked = console.step("checking the witness", |_| {
+        CurveMismatch::check((Artifact::Witness, witness.curve()), constraints)?;
+        anyhow::Ok(check_witness(&r1cs, &witness)?)
+    });
+    Ok(match checked {
         Ok(()) => {
             console.say("INFO", "WITNESS IS CORRECT");
             Verdict::Done

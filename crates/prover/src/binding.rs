@@ -3,10 +3,10 @@
 use std::io::{Cursor, Read, Seek};
 use std::time::Duration;
 
-use zkpnet_circom::{Curve, Witness, Zkey, reduce_inputs};
+use zkpnet_circom::{Artifact, Curve, CurveMismatch, Witness, Zkey, reduce_inputs};
 use zkpnet_export::snarkjs;
 use zkpnet_groth16_core::{TestKeys, Verifier};
-use zkpnet_witness::Limits;
+use zkpnet_witness::{GeneratorError, Limits};
 
 use crate::circuit::ProveError;
 use crate::description::WitnessError;
@@ -36,13 +36,13 @@ pub fn reduce(inputs: &mut Vec<u8>, field: Option<Curve>) -> Vec<String> {
 
 /// Compares a witness with the curve and the number of wires of a key.
 pub fn check_witness(witness: &Witness, curve: Curve, wires: u32) -> Result<(), Error> {
-    let (given, expected, own) = (witness.values().len(), wires as usize, witness.curve());
+    // The curve comes first, because the number of wires can depend on it.
+    CurveMismatch::check((Artifact::Witness, witness.curve()), (Artifact::Key, curve))
+        .map_err(WitnessError::from)?;
+    let given = witness.values().len();
+    let expected = wires as usize;
     if given != expected {
         return Err(Error::WitnessLength { given, expected });
-    }
-    if own != curve {
-        let reason = format!("the witness is for {own}, and the key for {curve}");
-        return Err(Error::Coded(Code::INVALID_WITNESS, reason));
     }
     Ok(())
 }
@@ -133,7 +133,9 @@ impl Error {
             Self::Prove(error) if error.assertion().is_some() => Code::ASSERT_FAILED,
             Self::Prove(ProveError::Witness(error)) => match error {
                 WitnessError::File(error) => Code::of_file(error.is_unsupported()),
-                WitnessError::OtherCircuit | WitnessError::Unsatisfied(_) => Code::INVALID_WITNESS,
+                WitnessError::OtherCircuit
+                | WitnessError::OtherCurve(_)
+                | WitnessError::Unsatisfied(_) => Code::INVALID_WITNESS,
                 _ if error.is_of_inputs() => Code::INVALID_INPUT,
                 _ => Code::FAILED,
             },
@@ -143,15 +145,15 @@ impl Error {
 
     /// Users' tests look for snarkjs' words about a failed assertion.
     pub fn in_snarkjs_words(&self) -> String {
-        if let Self::Prove(error) = self
-            && let Some(places) = error.assertion()
+        if let Self::Prove(ProveError::Witness(WitnessError::Generator(error))) = self
+            && let GeneratorError::Assertion(places) = error
         {
             if places.is_empty() {
                 return "Assert Failed. The inputs do not satisfy the circuit.".into();
             }
-            let places = places
-                .iter()
-                .map(|it| format!("Error in template {} line: {}\n", it.template, it.line));
+            let places = places.iter().map(|place| {
+                format!("Error in {} {} line: {}\n", place.kind(), place.template, place.line)
+            });
             return format!("Assert Failed. {}", places.collect::<String>());
         }
         self.to_string()

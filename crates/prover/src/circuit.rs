@@ -67,14 +67,14 @@ impl ProveError {
         }
     }
 
-    /// If an assertion failed: its place, and then those of its callers. The list is empty if the
-    /// generator reports none.
+    /// If an assertion or one of circom's sanity checks failed: its place, and then those of its
+    /// callers. The list is empty if the generator reports none.
     #[must_use]
     pub fn assertion(&self) -> Option<&[Place]> {
         match self {
-            Self::Witness(WitnessError::Generator(GeneratorError::Assertion(places))) => {
-                Some(places)
-            }
+            Self::Witness(WitnessError::Generator(
+                GeneratorError::Assertion(places) | GeneratorError::SanityCheck(_, places),
+            )) => Some(places),
             _ => None,
         }
     }
@@ -208,7 +208,9 @@ impl Circuit {
             Stopped => ProveError::Stopped,
             InvalidKey if self.calculator.has_constraints() => ProveError::InvalidKey,
             InvalidKey => ProveError::FalseProof,
-            Unsatisfied { .. } | OtherCircuit => self.calculator.explain(&error, None).into(),
+            Unsatisfied { .. } | OtherCircuit => {
+                self.calculator.explain(&error, witness, None).into()
+            }
         })?;
         Ok(self.with_signals(proof, witness, times))
     }

@@ -4,7 +4,9 @@ use std::io::Cursor;
 
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
-use zkpnet_circom::{Curve, FormatError, InputLayout, Inputs, Schema, Symbols, Witness};
+use zkpnet_circom::{
+    Artifact, Curve, CurveMismatch, FormatError, InputLayout, Inputs, Schema, Symbols, Witness,
+};
 use zkpnet_text::Text;
 use zkpnet_witness::GeneratorError;
 
@@ -153,8 +155,9 @@ impl Details {
 
     /// The public signals of a witness, if it has the circuit's curve and size.
     pub fn signals<'w>(&self, witness: &'w Witness) -> Result<&'w [[u8; 32]], WitnessError> {
-        let fits = witness.curve() == self.description.curve
-            && self.wires.is_none_or(|wires| wires as usize == witness.values().len());
+        let circuit = (Artifact::Circuit, self.description.curve);
+        CurveMismatch::check((Artifact::Witness, witness.curve()), circuit)?;
+        let fits = self.wires.is_none_or(|wires| wires as usize == witness.values().len());
         let signals = witness.values().get(1..=self.description.public_signals as usize);
         signals.filter(|_| fits).ok_or(WitnessError::OtherCircuit)
     }
@@ -187,6 +190,8 @@ pub enum WitnessError {
     /// The text names the constraint and its signals.
     #[error("the witness does not satisfy {0}")]
     Unsatisfied(String),
+    #[error(transparent)]
+    OtherCurve(#[from] CurveMismatch),
 }
 
 impl WitnessError {

@@ -51,6 +51,6 @@ pub use verify::{VerifyError, VerifyingKey};
 pub use verify::{read_proof, read_signals};
 #[doc(inline)]
 pub use witness::Log;
-pub use zkpnet_circom::{Curve, InputError, Witness};
+pub use zkpnet_circom::{Curve, CurveMismatch, InputError, Witness};
 pub use zkpnet_groth16_core::{Instructions, Stop, TestKeys};
-pub use zkpnet_witness::{GeneratorError, Limits, Place};
+pub use zkpnet_witness::{GeneratorError, Limits, Place, Violation};

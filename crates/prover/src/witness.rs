@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use zeroize::Zeroizing;
 use zkpnet_circom::{
-    Curve, InputLayout, Inputs, R1cs, R1csHeader, Schema, Shape, Symbols, Witness, ZkeyHeader,
+    Artifact, Curve, CurveMismatch, InputLayout, Inputs, R1cs, R1csHeader, Schema, Shape, Symbols,
+    Witness, ZkeyHeader,
 };
 use zkpnet_witness::{CodeCache, Generator, GeneratorError, Limits, is_graph};
 
@@ -52,7 +53,7 @@ struct Sizes {
     /// How many of the public signals are outputs. A key does not tell.
     outputs: Option<u32>,
     /// The file that has them, for messages.
-    source: &'static str,
+    source: Artifact,
 }
 
 /// Turns a client's inputs into a witness.
@@ -238,7 +239,7 @@ impl WitnessCalculator {
     /// # Errors
     /// Names the first constraint that the witness breaks.
     pub fn check(&self, r1cs: &R1cs, witness: &Witness) -> Result<(), WitnessError> {
-        check_witness(r1cs, witness).map_err(|error| self.explain(&error, Some(r1cs)))
+        check_witness(r1cs, witness).map_err(|error| self.explain(&error, witness, Some(r1cs)))
     }
 
     pub(super) const fn has_constraints(&self) -> bool {
@@ -246,9 +247,15 @@ impl WitnessCalculator {
     }
 
     /// Describes why a witness was refused. Reads the constraints again if `r1cs` is `None`.
-    pub(super) fn explain(&self, error: &ProveError, r1cs: Option<&R1cs>) -> WitnessError {
+    pub(super) fn explain(
+        &self,
+        error: &ProveError,
+        witness: &Witness,
+        r1cs: Option<&R1cs>,
+    ) -> WitnessError {
         let ProveError::Unsatisfied { constraint } = error else {
-            return WitnessError::OtherCircuit;
+            let compared = self.sizes.check_curve(Artifact::Witness, witness.curve());
+            return compared.err().map_or(WitnessError::OtherCircuit, WitnessError::from);
         };
         let named = self.sources.sym.as_ref().and_then(|path| {
             let symbols = BufReader::new(open("sym", path).ok()?);
@@ -322,9 +329,9 @@ impl WitnessCalculator {
         self.sizes.wires
     }
 
-    /// Whether a witness has the circuit's curve and size.
-    pub fn fits(&self, witness: &Witness) -> bool {
-        self.details.signals(witness).is_ok()
+    /// The public signals of a witness, if it has the circuit's curve and size.
+    pub fn signals<'w>(&self, witness: &'w Witness) -> Result<&'w [[u8; 32]], WitnessError> {
+        self.details.signals(witness)
     }
 
     /// The field of the inputs, if circom's generator reads them. A built-in one has other forms.
@@ -393,17 +400,26 @@ impl Sizes {
             wires,
             public_signals,
             outputs: Some(r1cs.public_outputs),
-            source: "constraints",
+            source: Artifact::Constraints,
         }
     }
 
     const fn from_key(header: &ZkeyHeader) -> Self {
         let (curve, wires, public_signals) = (header.curve, header.wires, header.public_signals);
-        Self { curve, wires, public_signals, outputs: None, source: "key" }
+        Self { curve, wires, public_signals, outputs: None, source: Artifact::Key }
+    }
+
+    fn source_name(self) -> &'static str {
+        if self.source == Artifact::Key { "key" } else { "constraints" }
+    }
+
+    fn check_curve(self, file: Artifact, curve: Curve) -> Result<(), CurveMismatch> {
+        CurveMismatch::check((file, curve), (self.source, self.curve))
     }
 
     fn check_wires(self, generator: &Generator) -> Result<(), LoadError> {
-        let Self { wires, source, .. } = self;
+        let wires = self.wires;
+        let source = self.source_name();
         if generator.wires() == wires {
             return Ok(());
         }
@@ -423,7 +439,7 @@ impl Sizes {
     }
 
     fn refuse_generator(self) -> LoadError {
-        let source = self.source;
+        let source = self.source_name();
         LoadError::new(
             "wasm",
             format!("is for another circuit than the {source}; one of them is stale"),
@@ -448,11 +464,8 @@ impl WitnessGenerator {
         sizes: Sizes,
         r1cs: Option<(R1csHeader, &Source)>,
     ) -> Result<(), LoadError> {
-        let own = self.curve();
-        if own != sizes.curve {
-            let reason = format!("is for {own}, and the {} for {}", sizes.source, sizes.curve);
-            return Err(LoadError::new("wasm", reason));
-        }
+        let compared = sizes.check_curve(Artifact::Generator, self.curve());
+        compared.map_err(|mismatch| LoadError::new("wasm", mismatch.predicate()))?;
         let own = match self {
             Self::Circom(generator) => return sizes.check_wires(generator),
             Self::BuiltIn(circuit) => circuit.r1cs().ok_or_else(|| sizes.refuse_generator())?,

@@ -93,7 +93,23 @@ fn a_file_that_cannot_be_used_is_named() {
     let missing = Circuit::load("no such file", &zkey).unwrap_err();
     assert_eq!((missing.file, missing.is_of_system()), ("wasm", true));
     let other = Circuit::load(file("bls12381", "own.wasm"), &zkey).unwrap_err();
-    assert_eq!(other.to_string(), "wasm: is for bls12-381, and the key for bn254");
+    let expected = "wasm: is for bls12-381, and the key is for bn254: compile with `--prime bn128`";
+    assert!(other.to_string().starts_with(expected), "{other}");
+}
+
+#[test]
+fn a_witness_on_another_curve_is_refused_with_both_curves_and_the_remedy() {
+    let witness = fs::read(file("bls12381", "circuit.wtns")).unwrap();
+    let key = Loader::new(in_memory("circuit.zkey"));
+    for (loader, other) in
+        [(key.clone(), "the key is"), (key.r1cs(in_memory("circuit.r1cs")), "the constraints are")]
+    {
+        let error = loader.load().unwrap().prove(&witness).unwrap_err();
+        assert!(matches!(error, ProveError::Witness(WitnessError::OtherCurve(_))), "{error}");
+        let said = error.to_string();
+        let curves = format!("the witness is for bls12-381, and {other} for bn254");
+        assert!(said.starts_with(&curves) && said.contains("--prime"), "{said}");
+    }
 }
 
 #[test]

@@ -97,12 +97,14 @@ pub(crate) fn branches(operator: &Operator<'_>) -> u64 {
     }
 }
 
-/// The template names in circom's error messages, each of which begins with the same words.
+/// The names of templates and functions in circom's error messages.
 pub(crate) fn templates(wasm: &[u8]) -> Vec<String> {
-    let begin = b"Error in template ";
+    let begin = b"Error in ";
     let mut names = BTreeSet::new();
     for place in memchr::memmem::find_iter(wasm, begin) {
         let rest = &wasm[place + begin.len()..];
+        let kinds = [b"template ", b"function "];
+        let Some(rest) = kinds.iter().find_map(|kind| rest.strip_prefix(*kind)) else { continue };
         let is_part = |letter: &u8| letter.is_ascii_alphanumeric() || matches!(letter, b'_' | b'$');
         let length = rest.iter().take(256).take_while(|letter| is_part(letter)).count();
         names.insert(String::from_utf8_lossy(&rest[..length]).into_owned());

@@ -90,6 +90,9 @@ pub enum GeneratorError {
     /// The inputs do not satisfy the circuit.
     #[error("the inputs do not satisfy the circuit: an assertion failed{}", places(.0))]
     Assertion(Vec<Place>),
+    /// The inputs fail one of the checks that circom adds with `--sanity_check 3`.
+    #[error("the inputs do not satisfy the circuit: {0}{places}", places = places(.1))]
+    SanityCheck(Violation, Vec<Place>),
     /// The generator has no input with this name.
     #[error("the witness generator has no input `{0}`")]
     UnknownInput(String),
@@ -192,6 +195,7 @@ impl GeneratorError {
         matches!(
             self,
             Self::Assertion(_)
+                | Self::SanityCheck(..)
                 | Self::UnknownInput(_)
                 | Self::WrongLength { .. }
                 | Self::MissingInputs { .. }
@@ -201,18 +205,44 @@ impl GeneratorError {
     }
 }
 
-/// Where an assertion failed, as circom reports it.
+/// What one of circom's sanity checks has found.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum Violation {
+    /// An index is negative, or beyond the end of its array.
+    #[error("an index is out of bounds")]
+    IndexOutOfBounds,
+    /// The right operand of `/`, `\` or `%` is zero.
+    #[error("a divisor is zero")]
+    DivisionByZero,
+    /// An index does not fit into 32 bits. For a positive one, circom reports only the callers.
+    #[error("an index is far out of bounds")]
+    IndexOverflow,
+}
+
+/// Where an assertion or a sanity check failed, as circom reports it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[expect(clippy::exhaustive_structs)]
 pub struct Place {
-    /// The template, with the number that circom gives to each of its instances.
+    /// The template or function, with the number that circom gives to each of its instances.
     pub template: String,
     /// The line in its source file.
     pub line: u32,
+    /// Whether [`Self::template`] names a function.
+    pub is_function: bool,
+}
+
+impl Place {
+    /// circom's word for it: `template` or `function`.
+    #[must_use]
+    pub const fn kind(&self) -> &'static str {
+        if self.is_function { "function" } else { "template" }
+    }
 }
 
 fn places(places: &[Place]) -> String {
-    let text = |place: &Place| format!(" in template {} line {}", place.template, place.line);
+    let text =
+        |place: &Place| format!(" in {} {} line {}", place.kind(), place.template, place.line);
     places.iter().map(text).collect::<Vec<_>>().join(", called")
 }
 

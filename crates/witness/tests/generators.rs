@@ -236,6 +236,29 @@ fn an_assertion_tells_its_place_and_nothing_else() {
 }
 
 #[test]
+fn a_failed_sanity_check_is_a_wrong_input_with_its_cause_and_place() {
+    let in_function = r#"(data (i32.const 128) "Error in function secret_0 line: 12\00")"#;
+    for (code, cause) in [
+        (4, "an assertion failed"),
+        (7, "an index is out of bounds"),
+        (8, "a divisor is zero"),
+        (9, "an index is far out of bounds"),
+    ] {
+        let fail = format!("(call $print) (call $exception (i32.const {code}))");
+        for (more, place) in [("", "template Secret_0"), (in_function, "function secret_0")] {
+            let error = run(&fail, more).unwrap_err();
+            let expected =
+                format!("the inputs do not satisfy the circuit: {cause} in {place} line 12");
+            assert_eq!((error.is_of_inputs(), error.to_string()), (true, expected));
+        }
+        // The module writes its input into the name of the function.
+        let leak = format!("(i32.store8 (i32.const 146) (i32.load8_u (i32.const 96))) {fail}");
+        assert!(run(&leak, in_function).unwrap_err().to_string().ends_with(cause));
+    }
+    assert!(!run("(call $exception (i32.const 10))", "").unwrap_err().is_of_inputs());
+}
+
+#[test]
 fn modules_that_would_take_too_long_to_compile_are_refused() {
     // Each loop would need a copy of each variable.
     let (count, variables) = (5000, "i32 ".repeat(40_000));

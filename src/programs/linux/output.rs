@@ -10,18 +10,26 @@ const CHUNK_BYTES: u64 = 16 << 10;
 /// At least the length of the longest message.
 const OVERLAP_BYTES: usize = 64;
 
-const MESSAGES: [(&str, Diagnostic); 16] = [
+const MESSAGES: [(&str, Diagnostic); 24] = [
     // circom's C++ generators. The early ones have only the message of C's `assert`.
     ("Failed assert in template", Diagnostic::Assertion),
     ("Assertion `Fr_isTrue(", Diagnostic::Assertion),
+    ("Out of bounds exception in template", Diagnostic::Index),
+    ("Division by zero in template", Diagnostic::Divisor),
     ("Not all inputs have been set", Diagnostic::Names),
     ("Signal not found", Diagnostic::Names),
     ("Signals not found", Diagnostic::Names),
     ("Error loading signal ", Diagnostic::Names),
     ("No more signals to be assigned", Diagnostic::Names),
-    // snarkjs, and `zkpnet wtns calculate`.
+    // snarkjs, circom's script for Node.js, and `zkpnet wtns calculate`.
     ("Assert Failed", Diagnostic::Assertion),
     ("an assertion failed", Diagnostic::Assertion),
+    ("Out of bounds array access", Diagnostic::Index),
+    ("to int32 in an array access", Diagnostic::Index),
+    ("an index is out of bounds", Diagnostic::Index),
+    ("an index is far out of bounds", Diagnostic::Index),
+    ("Division by zero error", Diagnostic::Divisor),
+    ("a divisor is zero", Diagnostic::Divisor),
     ("values for input signal", Diagnostic::Names),
     ("` is missing; expected are", Diagnostic::Names),
     ("the circuit has no input `", Diagnostic::Names),

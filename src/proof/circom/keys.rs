@@ -4,7 +4,7 @@ use std::io::{Read, Seek, Write};
 use std::path::Path;
 
 use rand_core::OsRng;
-use zkpnet_circom::Zkey;
+use zkpnet_circom::{Artifact, CurveMismatch, Zkey};
 
 use zkpnet_groth16::circom::{self, GenerateError, Verifier};
 use zkpnet_groth16::{KeygenProgress, Stop};
@@ -66,9 +66,9 @@ pub fn compare_ceremony_headers(ptau: &Path, key: &Path) -> Result<(), LoadError
     let Ok(key) = check_key_secret(key).and_then(|()| open_key(key)) else { return Ok(()) };
     let (ptau, key) = (open_ptau(ptau)?, key.header());
     let (power, needed) = (ptau.power(), key.domain.ilog2());
-    let error = if ptau.curve() != key.curve {
-        circom::SetupError::Curve { powers: ptau.curve(), constraints: key.curve }
-    } else if power < needed {
+    CurveMismatch::check((Artifact::Powers, ptau.curve()), (Artifact::Key, key.curve))
+        .map_err(|mismatch| LoadError::new("ptau", mismatch))?;
+    let error = if power < needed {
         circom::SetupError::TooFewPowers { power, needed }
     } else if !ptau.is_prepared() {
         circom::SetupError::NotPrepared

@@ -76,7 +76,7 @@ pub(super) fn setup_error(error: SetupError) -> LoadError {
         | SetupError::Powers { .. }
         | SetupError::PowersContribution { .. }
         | SetupError::ForeignRecord
-        | SetupError::Curve { .. }
+        | SetupError::Curve(_)
         | SetupError::TooFewPowers { .. }
         | SetupError::NotPrepared => {
             LoadError::new("ptau", &error).forgeable_if(error.is_forgeable())

@@ -192,6 +192,9 @@ fn compute_witness(
             (Ending::Exited(_) | Ending::Killed(_), Some(Diagnostic::Assertion)) => {
                 "an assertion failed"
             }
+            (Ending::Exited(_) | Ending::Killed(_), Some(Diagnostic::Index)) => {
+                "an index is out of bounds"
+            }
             (Ending::Exited(_) | Ending::Killed(_), Some(Diagnostic::Names))
                 if !calculator.knows_its_inputs() =>
             {
@@ -201,7 +204,8 @@ fn compute_witness(
                 return Fault::Names("expects other inputs than the circuit's files name");
             }
             (Ending::Exited(WRONG_INPUTS), _) => "it refused them",
-            (Ending::Killed(DIVISION_BY_ZERO), _) => "they lead to a division by zero",
+            (Ending::Exited(_) | Ending::Killed(_), Some(Diagnostic::Divisor))
+            | (Ending::Killed(DIVISION_BY_ZERO), _) => "they lead to a division by zero",
             (ending, _)
                 if ABORTED.contains(&ending) && mark.as_ref().is_some_and(ReadMark::is_unread) =>
             {
@@ -212,9 +216,12 @@ fn compute_witness(
     })?;
     let witness = Witness::read(Cursor::new(file.as_slice()));
     let witness = witness.map_err(|_| Fault::Failed("wrote no valid .wtns file".to_owned()))?;
-    match calculator.fits(&witness) {
-        true => Ok(witness),
-        false => Err(Fault::Failed("wrote a witness for another circuit".to_owned())),
+    match calculator.signals(&witness) {
+        Ok(_) => Ok(witness),
+        Err(WitnessError::OtherCurve(mismatch)) => {
+            Err(Fault::Failed(format!("wrote a witness that {}", mismatch.predicate())))
+        }
+        Err(_) => Err(Fault::Failed("wrote a witness for another circuit".to_owned())),
     }
 }
 
@@ -285,9 +292,7 @@ impl ExternalProver {
         witness: Witness,
         stop: &Stop,
     ) -> Result<Vec<u8>, E> {
-        let signals = witness.values().get(1..=self.verifier.public_signals());
-        let signals = signals.filter(|_| self.calculator.fits(&witness)).map(<[_]>::to_vec);
-        let signals = signals.ok_or(CircomError::Witness(WitnessError::OtherCircuit))?;
+        let signals = self.calculator.signals(&witness).map_err(CircomError::Witness)?.to_vec();
         let program = program.ok_or_else(|| Fault::NotRun("there is none".to_owned()));
         let mut blinding = Blinding::new(self.verifier.as_bytes(), witness.values());
         let proof =

@@ -1,14 +1,18 @@
 //! Checks a witness piece by piece, while it arrives. The checks are those of `Witness::read` and
 //! of `Details::signals`. The header must come before the values, as every generator writes it.
 
+use std::ops::Range;
+
 use zeroize::Zeroizing;
-use zkpnet_circom::{Curve, FormatError};
+use zkpnet_circom::{Artifact, Curve, CurveMismatch, FormatError};
 
 use zkpnet_prover::description::{Details, WitnessError};
 
 /// The bytes before the first value.
 const HEADER_BYTES: usize = 76;
 const VALUE_BYTES: usize = 32;
+/// Where the header has the field's modulus.
+const MODULUS: Range<usize> = 28..60;
 
 pub struct WitnessScan {
     curve: Curve,
@@ -31,14 +35,14 @@ impl WitnessScan {
         // A stored circuit may lack the number of wires.
         let wires = details.wires.unwrap_or(u32::try_from(values).unwrap_or(u32::MAX));
         let expected = HEADER_BYTES as u64 + u64::from(wires) * VALUE_BYTES as u64;
+        let curve = details.description.curve;
         if bytes != expected {
             return Err(malformed(format!(
                 "has {bytes} bytes, but this circuit's has {expected}: it is incomplete, or for \
-                 another circuit"
+                 another circuit, or was compiled with another `--prime` than that of {curve}"
             )));
         }
-        let (curve, public_signals) =
-            (details.description.curve, details.description.public_signals as usize);
+        let public_signals = details.description.public_signals as usize;
         Ok(Self { curve, wires, public_signals, checked: 0, begun: Zeroizing::default() })
     }
 
@@ -68,6 +72,9 @@ impl WitnessScan {
         };
         if !(begins(1) || begins(2)) || !header[12..].starts_with(&section(1, 40)) {
             return Err(malformed("does not begin like a .wtns file of circom or snarkjs"));
+        }
+        if let Some(curve) = header.get(MODULUS).and_then(Curve::with_scalar_modulus) {
+            CurveMismatch::check((Artifact::Witness, curve), (Artifact::Circuit, self.curve))?;
         }
         let values = section(2, u64::from(self.wires) * VALUE_BYTES as u64);
         let field = [&number(32)[..], self.curve.scalar_modulus()].concat();
@@ -127,6 +134,10 @@ mod tests {
         Witness::new(Curve::Bn254, values.collect()).unwrap().write(&mut file).unwrap();
         let file = file.into_inner();
         assert!(scanned(&details, &file, 32).is_some());
+        let mut other_curve = file.clone();
+        other_curve[MODULUS].copy_from_slice(Curve::Bls12_381.scalar_modulus());
+        let refused = WitnessScan::new(&details, file.len() as u64).unwrap().first(&other_curve);
+        assert!(matches!(refused, Err(WitnessError::OtherCurve(_))));
         for place in 0..file.len() {
             let mut changed = file.clone();
             changed[place] ^= 0x80;

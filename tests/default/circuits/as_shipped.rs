@@ -92,7 +92,9 @@ fn a_key_with_any_of_the_other_files_is_a_whole_circuit_on_both_curves() {
         assert_eq!(missing.status, 404);
     }
     let other_curve = prove(client, "key-bn128", &age_check("bls12381", "circuit.wtns"));
-    assert!(said_with(1, &other_curve).contains("the witness is for another circuit"));
+    let said = said_with(1, &other_curve);
+    assert!(said.contains("is for bls12-381, and the circuit is for bn254"), "{said}");
+    assert!(said.contains("--prime bn128"), "{said}");
     let case = fixture("cases/zkey-and-witness-only");
     succeeded(&mut add_files(client, "case", &[case.join("circuit.zkey")]));
     proves(client, "case", &case.join("circuit.wtns"), &case);

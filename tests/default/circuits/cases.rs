@@ -101,6 +101,35 @@ fn a_value_never_appears_under_a_wrong_name_with_circom() {
     assert!(!names(&proved).is_empty() && proved["status"] == "completed", "{proved}");
 }
 
+#[test]
+#[ignore = "needs circom"]
+fn a_failed_sanity_check_is_a_wrong_input_with_circom() {
+    let folder = tempfile::tempdir().unwrap();
+    let node = DevNode::start(&folder.path().join("data"), &[]);
+    let source = folder.path().join("lookup.circom");
+    let text = "pragma circom 2.0.0;
+        template Lookup() {
+            signal input prices[3], item, people; signal output share;
+            signal price <-- prices[item];
+            share <-- price / people; share * people === price;
+        }
+        component main = Lookup();";
+    std::fs::write(&source, text).unwrap();
+    let built = folder.path().join("built");
+    compile(&source, &["--r1cs", "--sanity_check=3"], &built);
+    succeeded(&mut add_files(&node.client, "lookup", &[built]));
+    for (item, people, reason) in [
+        (31_415, 2, "an index is out of bounds in template Lookup_0 line 4"),
+        (31_415_i64 << 32, 2, "an index is far out of bounds"),
+        (1, 0, "a divisor is zero in template Lookup_0 line 5"),
+    ] {
+        let body = json!({"inputs": {"prices": [10, 20, 30], "item": item, "people": people}});
+        let refused = node.client.post("/api/v1/circuits/lookup/prove", &[], &body).unwrap();
+        assert_eq!(refused.problem_code(), "invalid_inputs");
+        assert!(refused.body["detail"].as_str().unwrap().ends_with(reason), "{}", refused.text);
+    }
+}
+
 /// Writes a witness of small numbers.
 fn witness(folder: &Path, values: impl IntoIterator<Item = u64>) -> PathBuf {
     let value =

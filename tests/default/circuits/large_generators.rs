@@ -72,7 +72,7 @@ fn a_generator_of_256_mib_is_proved_with_and_never_loaded_by_the_coordinator() {
         add.arg(&wasm).arg("--token-file").arg(lab.path("token")).bounded_output().unwrap()
     };
     let said = said_with(1, &add("other", &[age_check("bls12381", "circuit.zkey")]));
-    assert!(said.contains("wasm: is for bn254, and the key for bls12-381"), "{said}");
+    assert!(said.contains("wasm: is for bn254, and the key is for bls12-381"), "{said}");
     said_with(0, &add("large", &["circuit.r1cs", "circuit.sym", "circuit.zkey"].map(file)));
 
     let _worker = lab.worker(&places);

@@ -6,7 +6,7 @@
 use ark_ec::AffineRepr;
 use ark_ff::{AdditiveGroup, UniformRand};
 use rand_core::OsRng;
-use zkpnet_circom::{FormatError, Part, PowersList as List, ZkeyHeader};
+use zkpnet_circom::{Artifact, CurveMismatch, FormatError, Part, PowersList as List, ZkeyHeader};
 use zkpnet_groth16_core::curves::{Engine, VerifyingKey, integer, same_ratio};
 use zkpnet_groth16_core::lists::{ShortFactors, msm, read_list};
 use zkpnet_groth16_core::points::in_group;
@@ -88,6 +88,7 @@ fn compare_headers<E: Engine>(
     first: &ZkeyHeader,
     key: &ZkeyHeader,
 ) -> Result<E::G2Affine, SetupError> {
+    CurveMismatch::check((Artifact::FirstKey, first.curve), (Artifact::Key, key.curve))?;
     let expected =
         ZkeyHeader { delta1: first.delta1.clone(), delta2: first.delta2.clone(), ..key.clone() };
     if *first != expected {

@@ -5,7 +5,7 @@
 use std::io::{SeekFrom, Write};
 
 use ark_ec::AffineRepr;
-use zkpnet_circom::{Part, PowersList as List, ZkeyHeader, ZkeyWriter};
+use zkpnet_circom::{Artifact, CurveMismatch, Part, PowersList as List, ZkeyHeader, ZkeyWriter};
 use zkpnet_groth16_core::batched::WEIGHT_IN_G2;
 use zkpnet_groth16_core::curves::{ArkBridge, Engine};
 use zkpnet_groth16_core::lists::{Required, chunk_len};
@@ -71,9 +71,8 @@ fn admitted<E: Engine>(
     ptau: &mut PowersFile<'_>,
     test_keys: TestKeys,
 ) -> Result<(ZkeyHeader, Powers<E>), StepError> {
-    if ptau.curve() != E::CURVE {
-        return Err(SetupError::Curve { powers: ptau.curve(), constraints: E::CURVE }.into());
-    }
+    CurveMismatch::check((Artifact::Powers, ptau.curve()), (Artifact::Constraints, E::CURVE))
+        .map_err(SetupError::Curve)?;
     let r1cs = source.header();
     let domain = r1cs.domain();
     if ptau.power() < domain.ilog2() {

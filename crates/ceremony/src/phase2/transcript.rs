@@ -10,7 +10,7 @@
 
 use ark_ec::{AffineRepr, CurveGroup};
 use blake2::{Blake2b512, Digest};
-use zkpnet_circom::{Beacon, ContributionRecord, SetupRecord};
+use zkpnet_circom::{Artifact, Beacon, ContributionRecord, CurveMismatch, SetupRecord};
 use zkpnet_groth16_core::TestKeys;
 use zkpnet_groth16_core::curves::{Engine, VerifyingKey, same_ratio};
 use zkpnet_groth16_core::hash_rng::HashRng;
@@ -76,9 +76,7 @@ pub(crate) fn claimed<E: Engine>(
     ptau: &mut PowersFile<'_>,
     secrecy: Secrecy,
 ) -> Result<Claimed<E>, SetupError> {
-    if ptau.curve() != E::CURVE {
-        return Err(SetupError::Curve { powers: ptau.curve(), constraints: E::CURVE });
-    }
+    CurveMismatch::check((Artifact::Powers, ptau.curve()), (Artifact::Key, E::CURVE))?;
     // The record comes later, so that a changed contribution is named.
     let vk = read_verifying_key::<E>(file, secrecy.key)?;
     check_generators(&vk)?;

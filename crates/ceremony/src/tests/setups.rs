@@ -271,7 +271,7 @@ fn other_powers_of_tau_are_refused() {
     }
     let foreign = file(Curve::Bn254, "powers.ptau");
     let foreign = refused_powers(Curve::Bls12_381, |powers| *powers = foreign);
-    assert!(foreign.contains("is for bn254, and the constraints are for bls12-381: use a .ptau"));
+    assert!(foreign.contains("is for bn254, and the key is for bls12-381: use a .ptau"));
 }
 
 #[test]

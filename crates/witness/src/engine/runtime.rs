@@ -6,9 +6,9 @@ use zeroize::Zeroizing;
 
 use super::log::Log;
 use super::{Export, Halt, Import, Instance, Module, outside_of_memory};
-use crate::{GeneratorError, Place};
+use crate::{GeneratorError, Place, Violation};
 
-/// The longest message that is read, and how many of them. One comes from each nested template.
+/// The longest message that is read, and how many of them. One comes from each nested call.
 const MESSAGE: usize = 512;
 const MESSAGES: usize = 16;
 /// The code of the exception that a failed assertion raises.
@@ -78,11 +78,15 @@ impl Runtime {
 
     /// The caller that sets an input adds its name.
     fn exception(&mut self, code: u32) -> Halt {
+        let places = std::mem::take(&mut self.places);
         match code {
             1 => GeneratorError::UnknownInput(String::new()).into(),
-            ASSERTION => GeneratorError::Assertion(std::mem::take(&mut self.places)).into(),
+            ASSERTION => GeneratorError::Assertion(places).into(),
             5 => Halt::out_of_memory(self.memory_limit),
             6 => GeneratorError::WrongLength { name: String::new(), given: 0 }.into(),
+            7 => GeneratorError::SanityCheck(Violation::IndexOutOfBounds, places).into(),
+            8 => GeneratorError::SanityCheck(Violation::DivisionByZero, places).into(),
+            9 => GeneratorError::SanityCheck(Violation::IndexOverflow, places).into(),
             // The module chose the number, so it could contain an input.
             _ => GeneratorError::Failed("it reports an unknown exception".into()).into(),
         }
@@ -110,11 +114,13 @@ fn message(instance: &mut dyn Instance) -> Result<Zeroizing<Vec<u8>>, Halt> {
     Ok(message)
 }
 
-/// Understands "Error in template NAME line: NUMBER". A hostile module could put an input into its
-/// message, so nothing else is kept, and only names that the module's file contains.
+/// Understands "Error in template NAME line: NUMBER", and the same for a function. A hostile module
+/// could put an input into its message, so nothing else is kept, and only names that its file has.
 fn place(message: &str, templates: &[String]) -> Option<Place> {
-    let (name, line) = message.trim().strip_prefix("Error in template ")?.split_once(" line: ")?;
+    let (kind, rest) = message.trim().strip_prefix("Error in ")?.split_once(' ')?;
+    let (name, line) = rest.split_once(" line: ")?;
     let template = templates.iter().find(|template| *template == name)?.clone();
     let line = if line.len() <= 6 { line.parse().ok()? } else { return None };
-    Some(Place { template, line })
+    let place = Place { template, line, is_function: kind == "function" };
+    (place.kind() == kind).then_some(place)
 }

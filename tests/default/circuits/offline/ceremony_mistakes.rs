@@ -2,6 +2,7 @@
 
 use super::Folder;
 use super::ceremony::fixture;
+use crate::circuits::age_check;
 use std::collections::BTreeMap;
 use std::io::{Seek as _, SeekFrom, Write as _};
 use zkpnet_test_support::Bounded as _;
@@ -22,6 +23,31 @@ pub(super) fn files_in(folder: &Folder) -> BTreeMap<std::ffi::OsString, Vec<u8>>
 }
 
 #[test]
+fn files_on_two_curves_are_refused_with_both_curves_and_the_remedy() {
+    let folder = Folder::with_circuit("bn128");
+    for name in ["bn128.r1cs", "bn128.ptau", "bn128.zkey", "bls12381.ptau", "bls12381.zkey"] {
+        folder.copy(&fixture(name), name);
+    }
+    for name in ["own.wasm", "circuit.r1cs", "circuit.wtns"] {
+        folder.copy(&age_check("bls12381", name), &format!("new-{name}"));
+    }
+    let recompile = "compile with `--prime bn128`";
+    for (line, remedy) in [
+        ("groth16 prove circuit_final.zkey new-circuit.wtns", recompile),
+        ("groth16 fullprove input.json new-own.wasm circuit_final.zkey", recompile),
+        ("groth16 setup new-circuit.r1cs bn128.ptau", recompile),
+        ("wtns check circuit.r1cs new-circuit.wtns", "compile both with the same `--prime`"),
+        ("zkey verify new-circuit.r1cs bn128.ptau bn128.zkey", recompile),
+        ("zkey verify bn128.r1cs bls12381.ptau bn128.zkey", "use a .ptau file for bn254"),
+        ("zkey verify init bls12381.zkey bn128.ptau bn128.zkey", "use a first key for bn254"),
+    ] {
+        let said = folder.ends(1, line);
+        let parts = [" for bn254", " for bls12-381", remedy];
+        assert!(parts.iter().all(|part| said.contains(part)), "{line}: {said}");
+    }
+}
+
+#[test]
 fn powers_that_do_not_suit_are_refused_with_the_remedy_and_change_no_file() {
     let folder = with_powers();
     for name in ["bls12381.ptau", "bn128-beacon.ptau"] {
@@ -37,7 +63,7 @@ fn powers_that_do_not_suit_are_refused_with_the_remedy_and_change_no_file() {
         ("powersOfTau3_0000.ptau", "use a file with the power 4 or more"),
         ("new.ptau", "run `zkpnet powersoftau prepare phase2`"),
         ("cut.ptau", "download or copy it again"),
-        ("bls12381.ptau", "use a .ptau file for bn254"),
+        ("bls12381.ptau", "`--prime bls12381`, or use a .ptau file for bn254"),
         ("bn128-beacon.ptau", "--allow-test-key"),
         ("circuit.r1cs", "circuit.r1cs is"),
         ("missing.ptau", "cannot read missing.ptau"),

@@ -166,7 +166,7 @@ fn a_failure_that_no_input_explains_is_the_workers_fault_and_no_output_is_in_a_l
     cluster.fails("witness", r#"rm "$2"; mkfifo "$2""#, "wrote no valid .wtns file");
     cluster.fails("witness", r#"head -c 1000000 /dev/zero > "$2""#, "wrote a file of more than");
     let other_curve = r#"cat $AGE/../../bls12381/age_check/circuit.wtns > "$2""#;
-    cluster.fails("witness", other_curve, "wrote a witness for another circuit");
+    cluster.fails("witness", other_curve, "wrote a witness that is for bls12-381");
     cluster.fails("prover", &format!("{spill}; exit 1"), "exited with code 1");
     cluster.fails("prover", r#"echo {} > "$3""#, "wrote no valid proof.json");
 
@@ -190,6 +190,8 @@ fn wrong_inputs_fail_their_task_at_once_and_pause_no_worker() {
     let cluster = ProgramCluster::start("");
     for (commands, reason) in [
         ("echo Failed assert in template/function A line 1; kill -ABRT $$", "an assertion failed"),
+        ("echo Out of bounds exception in template/function A; kill -ABRT $$", "out of bounds"),
+        ("echo Division by zero in template/function A; kill -ABRT $$", "a division by zero"),
         ("exit 65", "it refused them"),
         ("kill -FPE $$", "a division by zero"),
     ] {

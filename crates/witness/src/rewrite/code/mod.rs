@@ -75,6 +75,11 @@ impl<'a> Code<'a> {
         self.pools.iter_mut().for_each(|(_, used)| *used = 0);
     }
 
+    /// As [`Self::reuse_variables`], only for those of 64 bits. No address is in one of these.
+    pub(super) fn reuse_wide_variables(&mut self) {
+        self.pools[0].1 = 0;
+    }
+
     pub(super) fn op(&mut self) -> InstructionSink<'_> {
         InstructionSink::new(&mut self.instructions)
     }

@@ -61,6 +61,7 @@ impl Addresses {
             }
             Operator::I32Add => self.pop(code).plus(self.pop(code), code),
             Operator::I32Mul => self.pop(code).times(self.pop(code), code),
+            Operator::I32GeU => self.pop(code).is_at_most(self.pop(code), code),
             Operator::I32Load { memarg } => {
                 let from = self.pop(code).place;
                 guards::push_word(code, from, memarg.offset as u32);
@@ -109,6 +110,14 @@ impl Address {
             }
         };
         Self { place, region }
+    }
+
+    fn is_at_most(self, other: Self, code: &mut Code<'_>) -> Self {
+        if let [Place::Fixed(a), Place::Fixed(b)] = [self.place, other.place] {
+            return Self { place: Place::Fixed((a <= b).into()), region: Region::Unknown };
+        }
+        code.pass(&[self.place, other.place]).op().i32_le_u();
+        Self::pop(code, Region::Unknown)
     }
 
     fn times(self, other: Self, code: &mut Code<'_>) -> Self {

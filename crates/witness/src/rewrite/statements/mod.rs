@@ -6,8 +6,10 @@
 //!   overwrite a constant.
 //! - A loop that copies an array becomes one call, which copies in the same order.
 //! - Statements in loops first try [short](super::short) numbers.
+//! - The [`checks`] of constant indices are left out, unless they fail.
 
 mod addresses;
+mod checks;
 mod writer;
 
 use std::collections::HashMap;

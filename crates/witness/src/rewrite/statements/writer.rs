@@ -4,10 +4,12 @@
 //! That order cannot be observed: a waiting operator writes only a temporary, and the batch is
 //! written before anything else can read one.
 
+use wasm_encoder::BlockType;
 use wasmparser::{Operator, OperatorsReader};
 
 use super::Rewriter;
 use super::addresses::{Address, Addresses, Region};
+use super::checks::{Bound, Checks, Exit, IndexCheck};
 use crate::rewrite::code::{Code, Place};
 use crate::rewrite::functions::PIECE_MAX;
 use crate::rewrite::guards::{self, INVALID};
@@ -74,6 +76,7 @@ impl<'a, 'm> Writer<'a, 'm> {
     ) -> Option<()> {
         use Operator as Op;
         let copy = self.module.parts.imports + Slot::Copy as u32;
+        let mut checks = Checks { module: self.module, reader: following.get_binary_reader() };
         match (self.module.slot(operator)?, operator) {
             (Some(Slot::Copy), _) => self.assign(),
             (Some(question @ (Slot::ToInt | Slot::IsTrue)), _) => self.ask(question),
@@ -89,6 +92,18 @@ impl<'a, 'm> Writer<'a, 'm> {
             {
                 self.copy_array(it);
                 (0..COPY_LOOP_LEN).for_each(|_| drop(following.read()));
+            }
+            (_, Op::If { blockty: wasmparser::BlockType::Empty })
+                if !self.addresses.stack.is_empty()
+                    && let Some(exit) = checks.exit() =>
+            {
+                skip_to(following, checks.reader.original_position())?;
+                let condition = self.pop();
+                self.exit_on(condition.place, exit);
+            }
+            (_, Op::LocalSet { local_index }) if let Some(check) = checks.index(*local_index) => {
+                skip_to(following, checks.reader.original_position())?;
+                self.check_index(check)?;
             }
             (_, Op::Block { .. } | Op::Loop { .. } | Op::If { .. } | Op::Else | Op::End)
             | (_, Op::Br { .. } | Op::BrIf { .. } | Op::Call { .. } | Op::CallIndirect { .. })
@@ -122,6 +137,65 @@ impl<'a, 'm> Writer<'a, 'm> {
             Operator::End => _ = self.blocks.pop(),
             _ => {}
         }
+    }
+
+    /// The addresses on the stack stay known, because no path joins this one again.
+    fn exit_on(&mut self, condition: Place, exit: Exit<'_>) {
+        if matches!(condition, Place::Fixed(number) if (number == 0) != exit.is_on_zero) {
+            return;
+        }
+        self.flush();
+        self.code.push_place(condition);
+        self.exit(exit);
+    }
+
+    /// Takes the condition that the new code has pushed. Nothing may be pending.
+    fn exit(&mut self, Exit { is_on_zero, body }: Exit<'_>) {
+        if is_on_zero {
+            self.code.op().i32_eqz();
+        }
+        self.code.op().if_(BlockType::Empty);
+        self.code.instructions.extend(body);
+        self.branches += 1;
+        // Checks make a statement so long that its variables would exceed the compiler's budget.
+        self.code.reuse_wide_variables();
+    }
+
+    /// Leaves the locals and the result as circom's code does, and the index on the stack.
+    fn check_index(&mut self, check: IndexCheck<'_>) -> Option<()> {
+        let index = self.pop();
+        let frame = self.frame?;
+        let result = Place::After(check.base_local, check.offset);
+        // circom does not count this temporary, so it can be the first element after the frame.
+        let room = (frame.bytes - frame.variable_bytes).saturating_add(ELEMENT_BYTES);
+        if !is_element(result, frame.temporaries, room)
+            || index.place == result
+            || is_unknown(index)
+        {
+            return None;
+        }
+        let address = Address { place: result, region: Region::Frame };
+        for (local_index, address) in [(check.index_local, index), (check.result_local, address)] {
+            self.addresses.stack.push(address);
+            self.addresses.apply(
+                &mut self.code,
+                self.frame,
+                &Operator::LocalSet { local_index },
+            )?;
+        }
+        let element = self.operand(index);
+        for Bound { comparison, limit, exit } in check.bounds {
+            let limit =
+                self.operand(Address { place: Place::Fixed(limit), region: Region::Unknown });
+            self.batch.extend([
+                Step { slot: comparison, to: Some(result), operands: vec![element, limit] },
+                Step { slot: Slot::IsTrue, to: None, operands: vec![Operand::Element(result)] },
+            ]);
+            self.flush();
+            self.exit(exit);
+        }
+        self.addresses.stack.push(index);
+        Some(())
     }
 
     /// Leaves the locals as circom's loop does.
@@ -293,6 +367,13 @@ impl<'a, 'm> Writer<'a, 'm> {
                 .memory_fill(0);
         }
     }
+}
+
+fn skip_to(operators: &mut OperatorsReader<'_>, position: u64) -> Option<()> {
+    while operators.original_position() < position {
+        operators.read().ok()?;
+    }
+    Some(())
 }
 
 fn is_unknown(address: Address) -> bool {

@@ -18,7 +18,7 @@ const OPTIONS: [&[&str]; 5] = [
     &["--O0", "--O1", "--O2"],
     &["", "--no_init"],
     &["--prime=bn128", "--prime=bn128", "--prime=bls12381", "--prime=bls12381"],
-    &["", "--sanity_check=0", "--sanity_check=1", "--sanity_check=2", ""],
+    &["", "--sanity_check=0", "--sanity_check=1", "--sanity_check=2", "--sanity_check=3"],
     &[
         "",
         "",
@@ -183,5 +183,57 @@ fn arrays_of_several_pieces_are_cleared_and_copied_whole_with_circom() {
         );
         let run = Pair::new(&compiled(&source, &[])).compare(r#"{"x": 3}"#);
         assert!(run.is_rewritten && run.wires.is_ok(), "{len}");
+    }
+}
+
+#[test]
+#[ignore = "needs circom"]
+fn a_statement_with_many_sanity_checks_is_rewritten_with_circom() {
+    let sum = ["v[(v[i] * x + i) & 3] / (v[i] | 2)"; 10].join(" + ");
+    let source = format!(
+        "pragma circom 2.0.0;
+        function mix(x) {{
+            var v[4] = [x, 1, 2, 3];
+            for (var i = 0; i < 4; i++) {{ v[i] = {sum}; }}
+            return v[3];
+        }}
+        template Main() {{ signal input x; signal output y; y <-- mix(x); }}
+        component main = Main();"
+    );
+    let run = Pair::new(&compiled(&source, &["--sanity_check=3"])).compare(r#"{"x": 5}"#);
+    assert!(run.is_rewritten && run.wires.is_ok());
+}
+
+#[test]
+#[ignore = "needs circom"]
+fn sanity_checks_name_their_cause_and_place_in_every_form_with_circom() {
+    let source = "pragma circom 2.0.0;
+        function share(price, people) { return price \\ people; }
+        template Pick() { signal input all[2], at; signal output one; one <-- all[at]; }
+        template Main() {
+            signal input prices[3], item, people, at; signal output out, picked;
+            var order[3] = [2, 0, 1];
+            out <-- 1 + share(prices[order[item]] * 2, people);
+            picked <== Pick()([prices[0], out], at);
+        }
+        component main = Main();";
+    let pair = Pair::new(&compiled(source, &["--sanity_check=3"])).with_narrow();
+    let run = |[item, people, at]: [i64; 3]| {
+        let others = format!(r#""item": {item}, "people": {people}, "at": {at}"#);
+        let run = pair.compare(&format!(r#"{{"prices": [10, 20, 30], {others}}}"#));
+        assert!(run.is_rewritten, "{others}");
+        run.wires
+    };
+    assert_eq!(run([0, 4, 1]).unwrap()[2][0], 16);
+    for (inputs, reason) in [
+        ([3, 4, 1], "an index is out of bounds in template Main_1 line 7"),
+        ([-1, 4, 1], "an index is out of bounds in template Main_1 line 7"),
+        ([-1 << 40, 4, 1], "an index is far out of bounds in template Main_1 line 7"),
+        ([1 << 40, 4, 1], "an index is far out of bounds"),
+        ([0, 0, 1], "is zero in function share_0 line 2, called in template Main_1 line 7"),
+        ([0, 4, 2], "bounds in template Pick_0 line 3, called in template Main_1 line 8"),
+    ] {
+        let error = run(inputs).unwrap_err();
+        assert!(error.is_of_inputs() && error.to_string().ends_with(reason), "{error}");
     }
 }

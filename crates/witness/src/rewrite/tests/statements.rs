@@ -281,6 +281,75 @@ fn arrays_take_little_code_and_instances_share_theirs() {
     assert!(matches!(sizes[..], [..150, ..20, ..20, ..20, 200..1000]), "{sizes:?}");
 }
 
+/// The checks of `--sanity_check 3`.
+impl Template<'_> {
+    fn fail(&mut self, exception: i32) {
+        self.code.i32_const(exception).return_().end();
+    }
+
+    fn checked_index(&mut self, variable: i32, temporary: i32, len: i32) {
+        let [index, result, _] = COPYING;
+        self.variable(variable);
+        self.code.local_set(index).local_get(TEMPORARIES).i32_const(40 * temporary).i32_add();
+        self.code.local_tee(result);
+        for (comparison, limit, next) in [(Slot::Geq, 13, result), (Slot::Leq, 12, index)] {
+            self.code.local_get(index);
+            self.constant(limit);
+            self.code.call(comparison as u32).local_get(result).call(Slot::IsTrue as u32);
+            self.code.i32_eqz().if_(BlockType::Empty);
+            self.fail(9);
+            self.code.local_get(next);
+        }
+        self.code.call(Slot::ToInt as u32);
+        self.check_length(len);
+    }
+
+    fn check_length(&mut self, len: i32) {
+        self.code.i32_const(len).i32_ge_u().if_(BlockType::Empty);
+        self.fail(7);
+    }
+
+    fn checked_divisor(&mut self, variable: i32) {
+        self.variable(variable);
+        self.code.call(Slot::IsTrue as u32).if_(BlockType::Empty).else_();
+        self.fail(8);
+        self.variable(variable);
+    }
+}
+
+#[test]
+fn sanity_checks_in_the_middle_of_an_expression_are_rewritten() {
+    let checked = |temporary, is_in_loop| {
+        template(0, |writer| {
+            match is_in_loop {
+                true => writer.code.loop_(BlockType::Empty),
+                false => writer.code.block(BlockType::Empty),
+            };
+            writer.variable(0);
+            writer.operation(Slot::Add, 0, |writer| {
+                writer.operation(Slot::Neg, 1, |writer| writer.variable(1));
+                writer.checked_index(2, temporary, 32);
+                writer.checked_divisor(3);
+            });
+            writer.code.call(Slot::Copy as u32).end();
+        })
+    };
+    let filled = |len| {
+        template(0, |writer| {
+            for index in 0..ELEMENTS {
+                writer.code.i32_const(index);
+                writer.check_length(len);
+                writer.assign_constant(index, index % 7);
+            }
+        })
+    };
+    let templates =
+        [filled(ELEMENTS), filled(9), checked(2, false), checked(2, true), checked(ELEMENTS, true)];
+    let sizes = compare(&templates, Curve::Bls12_381, &mut drawn(1).1);
+    assert!(sizes[0] < 150, "{sizes:?}");
+    assert!(modules(&[checked(ELEMENTS + 1, true)], Curve::Bn254, &mut drawn(1).1).is_none());
+}
+
 #[test]
 fn an_endless_expression_takes_little_stack() {
     let long = template(0, |it| {
