@@ -6,6 +6,8 @@ use thiserror::Error;
 use zkpnet_circom::{Curve, CurveMismatch, FormatError};
 use zkpnet_groth16_core::LoadError;
 
+use crate::Exchange;
+
 /// Why a step of a ceremony fails.
 #[derive(Debug, Error)]
 #[non_exhaustive]
@@ -51,6 +53,14 @@ pub enum StepError {
         from: u32,
         /// The power of the file.
         to: u32,
+    },
+    /// A file from another participant is refused.
+    #[error("the {kind} {defect}")]
+    Exchange {
+        /// The kind of the file.
+        kind: Exchange,
+        /// What is wrong with it.
+        defect: String,
     },
     /// snarkjs would refuse this beacon.
     #[error("a beacon needs a value of 1 to 255 bytes, and an exponent from 10 to 63")]

@@ -8,6 +8,8 @@
 
 mod custody;
 mod error;
+mod exchange;
+mod exchange_steps;
 mod key_check;
 mod phase1;
 mod phase2;
@@ -30,6 +32,8 @@ use zkpnet_groth16_core::r1cs::terms::Source;
 use self::custody::Custody;
 pub use self::custody::UnlockedMemory;
 pub use self::error::{SetupError, StepError};
+pub use self::exchange::Exchange;
+pub use self::exchange_steps::Challenge;
 pub use self::key_check::{CheckedKey, KeyCheck, verify_setup};
 pub use self::phase1::bounded_check::check_beacon_work;
 pub use self::phase2::transcript::{Contribution, Setup};
@@ -94,6 +98,7 @@ pub struct KeyContribution {
 /// Files are read and written in chunks. A step that fails leaves an incomplete file, which
 /// the caller must remove. An input is read again after its check, so the caller must keep others
 /// from changing it.
+#[derive(Clone, Copy)]
 pub struct Step<'a> {
     watch: Watch<'a>,
     unlocked: UnlockedMemory,
@@ -110,6 +115,7 @@ macro_rules! on_curve {
         made.inspect(|_| $step.watch.progress.enter(KeygenPhase::Finished))
     }};
 }
+use on_curve;
 
 // No function has type parameters, so that this crate compiles the arithmetic.
 impl<'a> Step<'a> {
@@ -167,6 +173,19 @@ impl<'a> Step<'a> {
         new: &mut dyn Output,
     ) -> Result<(), StepError> {
         on_curve!(self, old.curve(), phase1::lagrange::prepare(&mut old, new))
+    }
+
+    /// Copies the part of the powers that serves domains of up to 2^`power` elements.
+    ///
+    /// # Errors
+    /// Fails if the old file is damaged or too small, or if the new one cannot be written.
+    pub fn truncate_powers(
+        self,
+        mut old: Ptau<&mut dyn AnyFile>,
+        power: u32,
+        new: &mut dyn Output,
+    ) -> Result<(), StepError> {
+        on_curve!(self, old.curve(), phase1::truncate::truncate(&mut old, power, new))
     }
 
     /// Checks every contribution and every point. Returns the contributions, the oldest first.

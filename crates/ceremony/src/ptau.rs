@@ -249,6 +249,16 @@ pub(crate) fn on_odd_roots<F: PrimeField>(x: F, n: usize) -> impl Iterator<Item 
     quotients(geometric(x * psi, psi.square()).map(move |it| (above, it - F::ONE)))
 }
 
+/// As [`on_odd_roots`], for an h without its last coefficient. List H then has the same sum with
+/// any spare point.
+pub(crate) fn on_odd_roots_without_spare<F: PrimeField>(x: F, n: usize) -> impl Iterator<Item = F> {
+    // At such a root z, z^(n − 1) is −1/z. So h is −(x^(n − 1) + z) / (z·(xz − 1)).
+    let psi = psi::<F>(n.ilog2());
+    let top = x.pow([n as u64 - 1]);
+    let roots = geometric(psi, psi.square());
+    quotients(roots.map(move |z| ((top + z).double(), z * (x * z - F::ONE))))
+}
+
 /// Divides the first of each pair by the second. There is no last pair.
 fn quotients<F: Field>(mut pairs: impl Iterator<Item = (F, F)>) -> impl Iterator<Item = F> {
     let chunk = move || {

@@ -36,8 +36,8 @@ pub mod circom {
     /// The steps of a ceremony. [`steps::Step`] describes their order.
     pub mod steps {
         pub use zkpnet_ceremony::{
-            Contributor, KeyContribution, Output, Response, Secret, Step, StepError, Tip,
-            UnlockedMemory,
+            Challenge, Contributor, Exchange, KeyContribution, Output, Response, Secret, Step,
+            StepError, Tip, UnlockedMemory,
         };
     }
 }

@@ -3,7 +3,7 @@
 use ark_ec::AffineRepr;
 use ark_ff::FftField;
 use blake2::{Blake2b512, Digest};
-use zkpnet_circom::{POWER_MAX, PowersList as List, PtauWriter};
+use zkpnet_circom::{POWER_MAX, PowersContribution, PowersList as List, PtauWriter};
 use zkpnet_groth16_core::LoadError;
 use zkpnet_groth16_core::curves::Engine;
 use zkpnet_groth16_core::points::{all_to_be, to_zkey};
@@ -61,6 +61,17 @@ pub(crate) fn first_challenge<E: Engine>(
     watch: Watch<'_>,
 ) -> Result<[u8; 64], LoadError> {
     published::first_challenge(E::CURVE, power).map_or_else(|| computed::<E>(power, watch), Ok)
+}
+
+/// The hash that a contribution after these responds to.
+pub(super) fn current_challenge<E: Engine>(
+    records: &[PowersContribution],
+    power: u32,
+    watch: Watch<'_>,
+) -> Result<[u8; 64], LoadError> {
+    records
+        .last()
+        .map_or_else(|| first_challenge::<E>(power, watch), |last| Ok(last.next_challenge))
 }
 
 fn computed<E: Engine>(power: u32, watch: Watch<'_>) -> Result<[u8; 64], LoadError> {

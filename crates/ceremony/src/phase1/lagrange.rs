@@ -14,13 +14,13 @@ use ark_ff::Field;
 use zkpnet_algebra::Instructions;
 use zkpnet_algebra::ntt::bit_reverse;
 use zkpnet_circom::{PowersList as List, PtauWriter};
+use zkpnet_groth16_core::LoadError;
 use zkpnet_groth16_core::batched::{Batched, WEIGHT_IN_G2, weight};
 use zkpnet_groth16_core::curves::{ArkBridge, Engine, integer};
 use zkpnet_groth16_core::lists::{Required, chunk_len, decode};
 use zkpnet_groth16_core::points::{Point, to_zkey};
 use zkpnet_groth16_core::progress::Watch;
 use zkpnet_groth16_core::r1cs::terms::Weights;
-use zkpnet_groth16_core::{LoadError, PointChecks};
 
 use super::challenge::check_power;
 use crate::ptau::{PowersFile, ScalarOf, for_chunks, root_of_unity};
@@ -48,7 +48,7 @@ pub(crate) fn prepare<E: Engine>(
     for list in List::CONTRIBUTED {
         let copy = if list.is_in_g2() { copy::<E::Group2> } else { copy::<E::Group1> };
         writer.list(list, |file| {
-            copy(old, list, list.points(power), PointChecks::Full, *file, watch)
+            copy(old, list, list.points(power), Required::InSubgroup, *file, watch)
         })?;
     }
     writer.record(&record)?;
@@ -68,11 +68,11 @@ const fn logs(list: List, power: u32) -> Range<u32> {
 }
 
 /// Appends the first `len` points of a list.
-fn copy<C: ArkBridge>(
+pub(super) fn copy<C: ArkBridge>(
     old: &mut PowersFile<'_>,
     list: List,
     len: usize,
-    checks: PointChecks,
+    checks: Required,
     file: &mut dyn Output,
     watch: Watch<'_>,
 ) -> Result<(), StepError> {
@@ -92,13 +92,11 @@ fn append<C: ArkBridge>(
 ) -> Result<(), StepError> {
     let (n, start) = (1 << log, file.stream_position()?);
     let len = list.points(old.power()).min(n);
-    copy::<C>(old, list, len, PointChecks::AlreadyDone, file, watch)?;
+    copy::<C>(old, list, len, Required::Anywhere, file, watch)?;
     // The largest domain needs one more power than there is. Honest proofs do not use it.
     file.write_all(&to_zkey(&vec![C::Point::zero(); n - len]))?;
     let end = file.stream_position()?;
-    let mut stored = Stored::<C> { file, start, group: PhantomData };
-    PointIntt::new(log, watch).ok_or(LoadError::TooLarge)?.run(&mut stored)?;
-    stored.reverse_bits(log, watch)?;
+    Stored::<C>::new(file, start).inverse_ntt(log, watch)?;
     file.seek(SeekFrom::Start(end))?;
     Ok(())
 }
@@ -198,19 +196,29 @@ struct Factor {
     divides: bool,
 }
 
-/// Points in the new file.
-struct Stored<'a, C> {
+/// Points in a file that a step writes.
+pub(crate) struct Stored<'a, C> {
     file: &'a mut dyn Output,
     start: u64,
     group: PhantomData<C>,
 }
 
-impl<C: ArkBridge> Stored<'_, C> {
+impl<'a, C: ArkBridge> Stored<'a, C> {
+    pub(crate) const fn new(file: &'a mut dyn Output, start: u64) -> Self {
+        Self { file, start, group: PhantomData }
+    }
+
+    /// Replaces the first 2^log points by their inverse NTT.
+    pub(crate) fn inverse_ntt(&mut self, log: u32, watch: Watch<'_>) -> Result<(), StepError> {
+        PointIntt::new(log, watch).ok_or(LoadError::TooLarge)?.run(self)?;
+        self.reverse_bits(log, watch)
+    }
+
     fn seek(&mut self, place: usize) -> io::Result<u64> {
         self.file.seek(SeekFrom::Start(self.start + (place * C::Point::BYTES) as u64))
     }
 
-    fn read(&mut self, first: usize, len: usize) -> io::Result<Vec<C::Point>> {
+    pub(crate) fn read(&mut self, first: usize, len: usize) -> io::Result<Vec<C::Point>> {
         let mut bytes = vec![0; len * C::Point::BYTES];
         self.seek(first)?;
         self.file.read_exact(&mut bytes)?;
@@ -219,7 +227,7 @@ impl<C: ArkBridge> Stored<'_, C> {
             .map_err(|_| io::Error::other("it was changed meanwhile"))
     }
 
-    fn write(&mut self, first: usize, points: &[C::Point]) -> io::Result<()> {
+    pub(crate) fn write(&mut self, first: usize, points: &[C::Point]) -> io::Result<()> {
         self.seek(first)?;
         self.file.write_all(&to_zkey(points))
     }

@@ -7,5 +7,8 @@ pub(crate) mod contribute;
 pub(crate) mod lagrange;
 pub(crate) mod list_sums;
 mod published;
+pub(crate) mod response;
+mod successor;
 pub(crate) mod transcript;
+pub(crate) mod truncate;
 pub(crate) mod verify;

@@ -14,6 +14,7 @@ use zkpnet_groth16_core::{LoadError, PointChecks};
 use super::blake2b::Resumable;
 use super::published;
 use crate::custody::Custody;
+use crate::exchange::Reader;
 use crate::ptau::{PowersFile, points};
 use crate::secrets::draw;
 use crate::{Contribution, Response, SetupError, StepError};
@@ -109,11 +110,37 @@ impl<E: Engine> Proofs<E> {
         .point()
     }
 
+    /// The points in G1 and in G2, as a response ends with them.
+    pub(crate) fn encoded(&self) -> [Vec<u8>; 2] {
+        [all_to_be(self.ratios.as_flattened()), all_to_be(&self.products2)]
+    }
+
+    /// The reverse of [`Self::encoded`].
+    pub(crate) fn from_response(reader: &mut Reader<'_>) -> Result<Self, StepError> {
+        let mut ratio =
+            || Ok::<_, StepError>([reader.point::<E::Group1>()?, reader.point::<E::Group1>()?]);
+        let ratios = [ratio()?, ratio()?, ratio()?];
+        let mut product = || reader.point::<E::Group2>();
+        Ok(Self { ratios, products2: [product()?, product()?, product()?] })
+    }
+
     /// Completes the hash of a response.
     pub(crate) fn response(&self, mut partial: Resumable) -> [u8; 64] {
-        partial.update(&all_to_be(self.ratios.as_flattened()));
-        partial.update(&all_to_be(&self.products2));
+        self.encoded().iter().for_each(|bytes| partial.update(bytes));
         partial.finish()
+    }
+
+    /// As [`Self::check`], for the secrets in two records. The first contribution has none before.
+    pub(crate) fn check_between(
+        &self,
+        challenge: &[u8; 64],
+        before: Option<&PowersContribution>,
+        after: &PowersContribution,
+    ) -> Result<(), &'static str> {
+        let before = before.map_or(Some(Reached::ones()), Reached::read);
+        let before = before.ok_or("follows a contribution with a damaged record")?;
+        let after = Reached::read(after).ok_or("has a point that is not in its group")?;
+        self.check(challenge, [&before, &after])
     }
 
     /// Checks that the contributor knew the factors, and multiplied the secrets by them.

@@ -4,6 +4,7 @@
 use std::io;
 
 use blake2::{Blake2b512, Digest};
+use zkpnet_algebra::field::Powers;
 use zkpnet_circom::{Beacon, ContributionRecord, Part, SetupRecord, ZkeyHeader, ZkeyWriter};
 use zkpnet_groth16_core::curves::Engine;
 use zkpnet_groth16_core::hash_rng::HashRng;
@@ -47,54 +48,80 @@ pub(crate) fn contribute<E: Engine>(
         };
         copy(old, part, hash, watch)?;
     }
-    let mut derived = by.secret.derived(Input::Key(input.finalize().into()), watch)?;
-    let secret = draw::<E::Fr>(&mut derived);
-    let base1 = derived.point();
-    let product1 = custody.times::<E::Group1>(base1, &secret, watch)?;
-    let challenge = challenge_of(&history, [base1, product1]);
-    let product2 =
-        custody.times::<E::Group2>(HashRng::from_hash(&challenge).point(), &secret, watch)?;
-    let delta1 = custody.times::<E::Group1>(vk.delta1, &secret, watch)?;
-    let delta2 = custody.times::<E::Group2>(vk.delta2, &secret, watch)?;
-    let record = ContributionRecord {
-        delta1: to_zkey(&[delta1]),
-        base1: to_zkey(&[base1]),
-        product1: to_zkey(&[product1]),
-        product2: to_zkey(&[product2]),
-        challenge,
-        name: by.name.map(str::to_owned),
-        beacon: by.secret.beacon().cloned(),
-    };
-    let whole_record = old.record_with(&record).map_err(SetupError::key_file)?;
+    let factor = Factor::<E>::draw(&history, (vk.delta1, vk.delta2), input, by, custody, watch)?;
+    let whole_record = old.record_with(&factor.record).map_err(SetupError::key_file)?;
 
-    let header =
-        ZkeyHeader { delta1: record.delta1, delta2: to_zkey(&[delta2]), ..old.header().clone() };
+    let delta2 = to_zkey(&[factor.delta2]);
+    let header = ZkeyHeader { delta1: to_zkey(&[factor.delta1]), delta2, ..old.header().clone() };
     let mut writer = ZkeyWriter::new(new, &header)?;
     for part in [Part::Ic, Part::Coefficients, Part::A, Part::B1, Part::B2] {
         writer.try_part(part, |file| copy(old, part, |chunk| file.write_all(chunk), watch))?;
     }
-    let inverse = secret.with_inverse_factor();
     for part in [Part::L, Part::H] {
         let section = old.part(part).map_err(LoadError::File)?;
         writer.try_part(part, |file| {
             // A point outside of its group would give away a part of the secret.
             change_section::<E::Group1, StepError>(section, PointChecks::Full, |_, points| {
-                custody.scale::<E::Group1>(points, &inverse, watch)?;
+                custody.scale::<E::Group1>(points, &factor.inverse, watch)?;
                 file.write_all(&to_zkey(points))?;
                 Ok(watch.advance(points.len())?)
             })
         })?;
     }
     writer.finish_with(&whole_record)?;
-    let hashed = PublicKey::<E> { delta1, base1, product1, product2 }.hashed(&challenge);
-    Ok(KeyContribution {
-        circuit_hash: earlier.circuit_hash,
-        hash: Blake2b512::digest(hashed).into(),
-    })
+    Ok(KeyContribution { circuit_hash: earlier.circuit_hash, hash: factor.hash })
+}
+
+/// A contributor's secret, and what it makes of delta.
+pub(super) struct Factor<E: Engine> {
+    /// The inverse of the secret, for the lists L and H.
+    pub(super) inverse: Powers,
+    pub(super) delta1: E::G1Affine,
+    pub(super) delta2: E::G2Affine,
+    pub(super) record: ContributionRecord,
+    /// The hash that the contributor publishes.
+    pub(super) hash: [u8; 64],
+}
+
+impl<E: Engine> Factor<E> {
+    /// Draws the secret, and proves it. `input` has hashed all points that get the secret.
+    pub(super) fn draw(
+        history: &Blake2b512,
+        (delta1, delta2): (E::G1Affine, E::G2Affine),
+        input: Blake2b512,
+        by: Contributor<'_>,
+        custody: Custody,
+        watch: Watch<'_>,
+    ) -> Result<Self, StepError> {
+        let mut derived = by.secret.derived(Input::Key(input.finalize().into()), watch)?;
+        let secret = draw::<E::Fr>(&mut derived);
+        let base1 = derived.point();
+        let product1 = custody.times::<E::Group1>(base1, &secret, watch)?;
+        let challenge = challenge_of(history, [base1, product1]);
+        let product2 =
+            custody.times::<E::Group2>(HashRng::from_hash(&challenge).point(), &secret, watch)?;
+        let delta1 = custody.times::<E::Group1>(delta1, &secret, watch)?;
+        let delta2 = custody.times::<E::Group2>(delta2, &secret, watch)?;
+        let record = ContributionRecord {
+            delta1: to_zkey(&[delta1]),
+            base1: to_zkey(&[base1]),
+            product1: to_zkey(&[product1]),
+            product2: to_zkey(&[product2]),
+            challenge,
+            name: by.name.map(str::to_owned),
+            beacon: by.secret.beacon().cloned(),
+        };
+        let hashed = PublicKey::<E> { delta1, base1, product1, product2 }.hashed(&challenge);
+        let hash = Blake2b512::digest(hashed).into();
+        Ok(Self { inverse: secret.with_inverse_factor(), delta1, delta2, record, hash })
+    }
 }
 
 /// The hash of the record so far, whose last contribution must have the key's delta.
-fn history<E: Engine>(record: &SetupRecord, delta1: E::G1Affine) -> Result<Blake2b512, SetupError> {
+pub(super) fn history<E: Engine>(
+    record: &SetupRecord,
+    delta1: E::G1Affine,
+) -> Result<Blake2b512, SetupError> {
     let (mut history, mut last) = (Blake2b512::new_with_prefix(record.circuit_hash), delta1);
     for (number, record) in (1..).zip(&record.contributions) {
         let defect = "has a point that is not in its group";
@@ -113,7 +140,7 @@ fn check_beacons(record: &SetupRecord, new: Option<&Beacon>) -> Result<(), StepE
     if new.is_none() || hashes <= BEACON_HASHES_MAX { Ok(()) } else { Err(StepError::SlowBeacon) }
 }
 
-fn copy(
+pub(super) fn copy(
     old: &mut KeyFile<'_>,
     part: Part,
     mut write: impl FnMut(&[u8]) -> io::Result<()>,

@@ -104,7 +104,7 @@ pub(crate) fn claimed<E: Engine>(
 }
 
 /// Checks all contributions. Returns the last delta.
-fn check_contributions<E: Engine>(
+pub(super) fn check_contributions<E: Engine>(
     record: &SetupRecord,
 ) -> Result<(E::G1Affine, Vec<Contribution>), SetupError> {
     let mut history = Blake2b512::new_with_prefix(record.circuit_hash);
