@@ -5,8 +5,8 @@ const { needOriginal } = require("./original.js");
 
 /**
  * - `never`: snarkjs checks no proof that it makes, and accepts test keys.
- * - `setup`: only without the addon. A refused file gets no second opinion: snarkjs would, for
- *   example, make a key that ignores custom gates.
+ * - `setup`: only if we lack the function, as without the addon. A refused file gets no second
+ *   opinion: snarkjs would, for example, make a key that ignores custom gates.
  * - `check`: as `setup`, and only if test keys are allowed.
  * - `any`: whenever we lack the function, or cannot use this kind of file.
  * - `verifier`: as `any`, but only to 0.8 or newer. It covers verifiers, contracts and their calls.
@@ -31,14 +31,14 @@ const RULES = {
   "powersOfTau.beacon": ["setup", "powersoftau beacon", "ptb"],
   "powersOfTau.preparePhase2": ["setup", "powersoftau prepare phase2", "pt2"],
   "powersOfTau.exportJson": ["setup", "powersoftau export json", "ptej"],
-  "powersOfTau.exportChallenge": ["any", "powersoftau export challenge", "ptec"],
-  "powersOfTau.challengeContribute": ["any", "powersoftau challenge contribute", "ptcc"],
-  "powersOfTau.importResponse": ["any", "powersoftau import response", "ptir"],
-  "powersOfTau.convert": ["any", "powersoftau convert", "ptcv"],
-  "powersOfTau.truncate": ["any", "powersoftau truncate", "ptt"],
-  "zKey.exportBellman": ["any", "zkey export bellman", "zkeb"],
-  "zKey.bellmanContribute": ["any", "zkey bellman contribute", "zkbc"],
-  "zKey.importBellman": ["any", "zkey import bellman", "zkib"],
+  "powersOfTau.exportChallenge": ["setup", "powersoftau export challenge", "ptec"],
+  "powersOfTau.challengeContribute": ["setup", "powersoftau challenge contribute", "ptcc"],
+  "powersOfTau.importResponse": ["setup", "powersoftau import response", "ptir"],
+  "powersOfTau.convert": ["setup", "powersoftau convert", "ptcv"],
+  "powersOfTau.truncate": ["setup", "powersoftau truncate", "ptt"],
+  "zKey.exportBellman": ["setup", "zkey export bellman", "zkeb"],
+  "zKey.bellmanContribute": ["setup", "zkey bellman contribute", "zkbc"],
+  "zKey.importBellman": ["setup", "zkey import bellman", "zkib"],
   "zKey.exportVerificationKey": ["any", "zkey export verificationkey", "zkev"],
   "zKey.exportSolidityVerifier": ["verifier", "zkey export solidityverifier", "zkesv", "generateverifier"],
   "zKey.exportJson": ["any", "zkey export json", "zkej"],

@@ -130,29 +130,33 @@ pub(super) fn write_text(
 }
 
 pub(super) fn check_place_for_key(to: &Target<'_>) -> anyhow::Result<()> {
-    to.path().map_or(Ok(()), |path| check_place_for_large_file(path, b"zkey", "proving key"))
+    to.path().map_or(Ok(()), |path| check_place_by_magic(path, b"zkey", "proving key"))
 }
 
 pub(super) fn check_place_for_powers(to: &Target<'_>) -> anyhow::Result<()> {
-    to.path().map_or(Ok(()), |path| check_place_for_large_file(path, b"ptau", ".ptau file"))
+    to.path().map_or(Ok(()), |path| check_place_by_magic(path, b"ptau", ".ptau file"))
+}
+
+fn check_place_by_magic(path: &Path, magic: &[u8; 4], kind: &str) -> anyhow::Result<()> {
+    check_place_for_large_file(path, kind, || Ok(magic.starts_with(&head_of(path, 4)?)))
 }
 
 /// As [`check_places`], for [`write_large_file`]. It also tries whether the file can be written.
 ///
-/// A file that exists must be empty, or begin with `magic` as a `kind` does. So arguments in the
-/// wrong order destroy nothing.
-fn check_place_for_large_file(path: &Path, magic: &[u8; 4], kind: &str) -> anyhow::Result<()> {
+/// `may_replace` tells whether the file is missing, empty or a `kind`. So arguments in the wrong
+/// order destroy nothing.
+pub(super) fn check_place_for_large_file(
+    path: &Path,
+    kind: &str,
+    may_replace: impl FnOnce() -> std::io::Result<bool>,
+) -> anyhow::Result<()> {
     check_folder(path)?;
     let is_file = !is_stream(path) && path != Path::new("-");
     ensure!(is_file, "cannot write {}: it is no regular file", path.display());
-    let head = head_of(path, 4);
-    let head =
-        head.with_context(|| format!("cannot tell whether {} is a {kind}", path.display()))?;
-    ensure!(
-        head.starts_with(magic) || magic.starts_with(&head),
-        "cannot write {}: it exists, and is no {kind}; {REMEDY}",
-        path.display()
-    );
+    let name = path.display();
+    let may_replace =
+        may_replace().with_context(|| format!("cannot tell whether {name} is a {kind}"))?;
+    ensure!(may_replace, "cannot write {name}: it exists, and is no {kind}; {REMEDY}");
     try_draft(path)
 }
 
