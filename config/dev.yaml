@@ -147,6 +147,9 @@ keys:
   # Make a development key for a built-in circuit that has none, with its first task. Otherwise such
   # a task gets 409 `no_key_yet`. Stored keys stay in use. It must be the same on every coordinator.
   built_in_dev_keys: true
+  # Accept new circuits on BN254, which is reported to be unsafe. Otherwise they get 400. Stored
+  # circuits still prove, and take other keys. It must be the same on every coordinator.
+  allow_bn254: true
 
 # Limits, retries and retention of tasks.
 tasks:

@@ -323,7 +323,7 @@ export interface ExportAnswer {
   abi?: any;
   /** The arguments of that function, as ethers and viem take them. */
   arguments?: any;
-  /** For `evm` on BN254, `[a, b, c, signals]` for a contract that snarkjs has made. */
+  /** For `evm`, `[a, b, c, signals]` for a contract that snarkjs has made. */
   snarkjs_arguments?: any;
   /** What users should know about the key or the contract. */
   warnings?: string[];
@@ -496,7 +496,7 @@ export interface AddOptions extends WaitOptions {
   replace?: boolean;
   /** Accepts a key without a contribution. Anyone can forge its proofs. */
   allowTestKey?: boolean;
-  /** Accepts parts of circomlib that compute wrong results on BLS12-381. */
+  /** Accepts parts for BN254 that are wrong or unsafe on BLS12-381. */
   allowBn254Parts?: boolean;
   /** Asks the service to make a development key, in place of `zkey`. */
   devKey?: boolean;

@@ -42,6 +42,8 @@ pub struct CircuitDocument {
     /// True if proofs merge equal values, and otherwise absent.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub merge_equal_values: bool,
+    /// The parts for BN254 that a circuit on BLS12-381 has, with commas between them.
+    pub bn254_parts: Option<String>,
     /// What users should know about the circuit or its key.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
@@ -193,7 +195,7 @@ pub struct AddCircuitRequest {
     pub replace: Option<bool>,
     /// Whether a key with which anyone can forge proofs is accepted. Its origin is then `dev`.
     pub allow_test_key: Option<bool>,
-    /// Whether parts of circomlib that compute wrong results on BLS12-381 are accepted.
+    /// Whether parts for BN254 that are wrong or unsafe on BLS12-381 are accepted.
     pub allow_bn254_parts: Option<bool>,
     /// Whether the service makes a development key in place of `zkey`. Anyone who controls the
     /// machine that makes it can forge proofs. `zkpnet dev` needs this only to replace a better

@@ -264,7 +264,7 @@ pub struct ExportResponse {
     /// As requested.
     pub format: String,
     /// The curve of the proof.
-    #[schema(example = "bn254")]
+    #[schema(example = "bls12-381")]
     pub curve: String,
     #[serde(flatten)]
     pub exported: ExportedProof,
@@ -291,7 +291,7 @@ pub struct ExportedProof {
     /// The arguments of that function, as ethers and viem take them.
     pub arguments: Option<serde_json::Value>,
     /// The arguments `[a, b, c, signals]` of `verifyProof` in a contract that snarkjs has made.
-    /// Only for `evm` on BN254.
+    /// Only for `evm`.
     pub snarkjs_arguments: Option<serde_json::Value>,
 }
 

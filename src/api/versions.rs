@@ -23,6 +23,8 @@ pub struct VersionDocument {
     pub since: Option<String>,
     /// The digest of the verifying key. Absent while the key is being made.
     pub verifying_key: Option<String>,
+    /// `bls12-381` or `bn254`. Absent if the version is not kept.
+    pub curve: Option<String>,
     /// How the key was made.
     pub key_origin: Option<String>,
     /// `current`, or `kept` if the circuit can go back to it. Otherwise its key is `withdrawn` or

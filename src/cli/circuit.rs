@@ -30,6 +30,7 @@ use zkpnet_api::{
     AddCircuitRequest, CircuitDocument, CircuitListResponse, ReplaceKeyRequest, ReplaceKeyResponse,
     ReplaceZkeyRequest,
 };
+use zkpnet_circom::Curve;
 
 /// Arguments of `zkpnet circuit`.
 #[derive(Debug, clap::Args)]
@@ -43,8 +44,8 @@ enum CircuitCommand {
     /// Add a circuit that circom compiled
     #[command(
         after_help = "Examples:\n  zkpnet circuit add --name login --wasm circuit.wasm --zkey \
-                      circuit.zkey\n  circom age.circom --r1cs --wasm --sym -o build\n  zkpnet \
-                      circuit add build --zkey age.zkey --replace"
+                      circuit.zkey\n  circom age.circom --r1cs --wasm --sym --prime bls12381 \
+                      -o build\n  zkpnet circuit add build --zkey age.zkey --replace"
     )]
     Add(AddArgs),
     /// List the circuits
@@ -119,7 +120,7 @@ struct AddArgs {
     /// Accept a key with which anyone can forge proofs; its origin is then `dev`
     #[arg(long)]
     allow_test_key: bool,
-    /// Accept parts of circomlib that compute wrong results on BLS12-381
+    /// Accept parts for BN254 that are wrong or unsafe on BLS12-381
     #[arg(long)]
     allow_bn254_parts: bool,
     /// Who computes each witness before its task is accepted; for all tags; with --name and no
@@ -279,6 +280,11 @@ fn add_files(
         circuit = wait_for_key(client, &circuit_path(name))?;
         if let Some(previous) = &added.previous_verifying_key {
             circuit["previous_verifying_key"] = previous.as_str().into();
+        }
+        // Only the response to the addition warns about the curve.
+        let about_curve = added.curve.parse().ok().and_then(Curve::warning);
+        if let Some(warnings) = circuit["warnings"].as_array_mut() {
+            warnings.extend(about_curve.map(Value::from));
         }
     }
     if let Some(replaced) = replaced {

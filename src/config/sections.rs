@@ -253,6 +253,9 @@ section! {
         demo: "true", dev: "true",
         coordinator: "false", worker: "false", gateway: "false",
     }, Type, Roles::LEDGER;
+    /// Accept new circuits on BN254, which is reported to be unsafe. Otherwise they get 400. Stored
+    /// circuits still prove, and take other keys. It must be the same on every coordinator.
+    allow_bn254: bool = Same("true"), Type, Roles::LEDGER;
 }
 
 section! {

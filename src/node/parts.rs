@@ -139,6 +139,7 @@ pub(super) const fn requirements(config: &Config) -> Requirements {
             KeyRequirement::Ceremony => KeyOrigin::Ceremony,
         },
         built_in_dev_keys: config.keys.built_in_dev_keys,
+        allow_bn254: config.keys.allow_bn254,
         check_inputs: match config.tasks.check_inputs {
             InputChecker::Auto => CheckInputs::Auto,
             InputChecker::Coordinator => CheckInputs::Coordinator,

@@ -422,7 +422,7 @@ class AsyncClient:
 
         `replace` moves an existing name to this circuit. `allow_test_key` accepts a key without a
         contribution, whose proofs anyone can forge. `allow_bn254_parts` accepts parts of circomlib
-        that compute wrong results on BLS12-381. `dev_key` asks the service to make a development
+        that are wrong or unsafe on BLS12-381. `dev_key` asks the service to make a development
         key, in place of `zkey`. A repeated call continues the uploads.
 
         `check_inputs` chooses who computes the witnesses, and `keep_inputs` whether tasks may keep

@@ -21,6 +21,17 @@ impl Curve {
     /// All curves.
     pub const ALL: [Curve; 2] = [Curve::Bls12_381, Curve::Bn254];
 
+    /// What someone should know who chooses this curve for a new ceremony or circuit.
+    #[must_use]
+    pub const fn warning(self) -> Option<&'static str> {
+        match self {
+            Curve::Bls12_381 => None,
+            Curve::Bn254 => {
+                Some("BN254 is reported to be unsafe; docs/bls12-381.md shows how to move away")
+            }
+        }
+    }
+
     /// The name in the API.
     #[must_use]
     pub const fn as_str(self) -> &'static str {

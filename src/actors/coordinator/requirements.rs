@@ -9,6 +9,8 @@ pub struct Requirements {
     pub key_origin_min: KeyOrigin,
     /// The setting `keys.built_in_dev_keys`.
     pub built_in_dev_keys: bool,
+    /// The setting `keys.allow_bn254`.
+    pub allow_bn254: bool,
     /// The setting `tasks.check_inputs`.
     pub check_inputs: CheckInputs,
 }
@@ -19,6 +21,7 @@ impl Default for Requirements {
         Self {
             key_origin_min: KeyOrigin::Dev,
             built_in_dev_keys: true,
+            allow_bn254: true,
             check_inputs: CheckInputs::Auto,
         }
     }

@@ -1,6 +1,6 @@
 //! `zkpnet circuit history` and `zkpnet circuit rollback`.
 
-use super::replacement::warn_if_key_changed;
+use super::replacement::{warn_if_curve_changed, warn_if_key_changed};
 use super::{circuit_path, describe};
 use crate::client::{EXCHANGE_TIMEOUT, decode};
 use crate::output::{cell, table_of};
@@ -37,7 +37,7 @@ pub(super) fn list(args: &HistoryArgs) -> Result<Verdict, Failure> {
     let path = format!("{}/history", circuit_path(&args.circuit));
     let response = args.service.client()?.get(&path, Duration::ZERO)?;
     args.service.printer().show(&response, |history: CircuitHistoryResponse| {
-        let header = ["VERSION", "SINCE", "KEY ORIGIN", "VERIFYING KEY", "ROLLBACK"];
+        let header = ["VERSION", "SINCE", "KEY ORIGIN", "VERIFYING KEY", "CURVE", "ROLLBACK"];
         table_of(header, history.versions, |entry| {
             let rollback = match &entry.reason {
                 Some(reason) => format!("no: {reason}"),
@@ -49,7 +49,8 @@ pub(super) fn list(args: &HistoryArgs) -> Result<Verdict, Failure> {
                 }
             };
             let origin = entry.key_origin.unwrap_or_else(|| "no key yet".to_owned());
-            [entry.version, cell(&entry.since), origin, cell(&entry.verifying_key), rollback]
+            let key = cell(&entry.verifying_key);
+            [entry.version, cell(&entry.since), origin, key, cell(&entry.curve), rollback]
         })
     })?;
     Ok(Verdict::Done)
@@ -81,6 +82,7 @@ pub(super) fn roll_back(args: &RollbackArgs) -> Result<Verdict, Failure> {
         })?;
     let circuit: CircuitDocument = decode(&response)?;
     warn_if_key_changed(current.verifying_key.as_deref(), circuit.verifying_key.as_deref());
+    warn_if_curve_changed(current.curve.as_deref(), &circuit.curve);
     args.service.printer().show(&response, |circuit: CircuitDocument| {
         let version = cell(&circuit.version);
         format!("{}\n  version {version}", describe(circuit))

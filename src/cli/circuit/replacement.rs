@@ -42,6 +42,7 @@ impl Replaced {
         let warn = |text: String| print_warning(&printable(&text));
         match &self.circuit {
             Ok(old) => {
+                warn_if_curve_changed(Some(&old.curve), &added.curve);
                 // That response does not tell of prepared points.
                 let new = Self::read(client, &self.name).circuit;
                 for loss in losses(old, new.as_ref().unwrap_or(added)) {
@@ -63,6 +64,14 @@ pub(super) fn warn_if_key_changed(old: Option<&str>, new: Option<&str>) {
             "the verifying key has changed from {old} to {}; programs and contracts with the old \
              key reject new proofs",
             new.unwrap_or("one that is still being made")
+        )));
+    }
+}
+
+pub(super) fn warn_if_curve_changed(old: Option<&str>, new: &str) {
+    if let Some(old) = old.filter(|old| *old != new) {
+        print_warning(&printable(&format!(
+            "the curve has changed from {old} to {new}; hashes in inputs, and verifiers, must fit it"
         )));
     }
 }

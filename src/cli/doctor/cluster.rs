@@ -1,5 +1,6 @@
 //! Checks a running cluster: its members, their files and clocks, and the workers.
 
+use super::circuits::check_circuits;
 use super::{BUCKET_ADVICE, PROBE_LIMIT, Report, Status, check_certificate, now};
 use crate::Failure;
 use crate::client::{CallError, decode, is_exposed, url_of};
@@ -81,6 +82,7 @@ pub(super) fn check_cluster(place: &Place, report: &mut Report) -> Result<(), Fa
     };
     check_workers(&workers, findings.iter().any(|it| it.code == "no_worker"), report);
     check_versions(members, &workers, report);
+    check_circuits(&client, report);
     Ok(())
 }
 

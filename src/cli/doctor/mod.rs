@@ -1,6 +1,7 @@
 //! `zkpnet doctor`: checks a configuration, this machine and a running cluster. Each finding says
 //! what to do.
 
+mod circuits;
 mod cluster;
 mod machine;
 

@@ -23,7 +23,7 @@ fn sample(spec: &KeySpec) -> &'static str {
         "bucket.url" => "s3://keys/zkpnet/prod",
         "bucket.leave" => "true",
         "keys.require" => "ceremony",
-        "keys.built_in_dev_keys" => "false",
+        "keys.built_in_dev_keys" | "keys.allow_bn254" => "false",
         "tasks.check_inputs" => "worker",
         "log.level" => "trace",
         "tasks.max_attempts" => "7",

@@ -428,6 +428,7 @@ pub(crate) fn user_circuit_document(view: UserCircuitView) -> CircuitDocument {
         constraints: Some(description.constraints),
         inputs,
         files: files.into_iter().filter(|it| it.1).map(|(kind, _)| kind.to_owned()).collect(),
+        bn254_parts: bn254_parts.names(),
         warnings,
         public_inputs: description.public_names(),
         has_key: registered.is_some(),

@@ -76,6 +76,7 @@ pub(crate) async fn add(call: Call, payload: Payload) -> ApiResult {
     let replaces = files.as_ref().is_some_and(|(_, options)| options.replace);
     let key_of = || call.state.raft.with_ledger(|ledger| Some(ledger.circuit(&id)?.verifying_key));
     let before = key_of();
+    let has_files = files.is_some();
     let circuit = match files {
         Some((new, options)) => checked(service.add(new, options, wait).await?)?,
         None => {
@@ -84,7 +85,10 @@ pub(crate) async fn add(call: Call, payload: Payload) -> ApiResult {
             known
         }
     };
+    // Only an addition warns, because the owner of a stored circuit has chosen already.
+    let about_curve = circuit.description.curve.warning().filter(|_| has_files);
     let mut circuit = describe_user_circuit(circuit, None, &call.state);
+    circuit.warnings.extend(about_curve.map(str::to_owned));
     // Only the history tells this to a repeated request, and earlier rules have none.
     let changed = || before.filter(|_| before != key_of());
     let previous = service.previous_key(&id).or_else(changed).filter(|_| replaces);
@@ -115,6 +119,7 @@ fn decode_circuit(tenant: TenantId, body: Json) -> Result<Addition, FieldError> 
         replace: request.replace == Some(true),
         allow_test_key: request.allow_test_key == Some(true),
         allow_bn254_parts: request.allow_bn254_parts == Some(true),
+        allow_bn254: false,
         allow_repeated_wires: false,
         dev_key: request.dev_key == Some(true),
         inputs: request.inputs.map(check_inputs).transpose()?,

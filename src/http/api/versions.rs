@@ -94,6 +94,7 @@ fn version_document(entry: HistoryEntry) -> VersionDocument {
         version: entry.version.to_string(),
         since: entry.since.map(rfc3339),
         verifying_key: entry.key.as_ref().map(|key| key.verifying_key.to_string()),
+        curve: entry.curve.map(|curve| curve.as_str().to_owned()),
         key_origin: entry.key.map(|key| key.origin.into()),
         state: entry.obstacle.map_or("kept", Obstacle::as_str).to_owned(),
         reason: problem.map(|obstacle| obstacle.to_string()),

@@ -19,7 +19,7 @@ pub(super) fn section(
             table {
                 thead { tr {
                     th { "Version" } th { "Since" } th.wide { "Verifying key" } th { "Key origin" }
-                    th { "State" }
+                    th.wide { "Curve" } th { "State" }
                 } }
                 tbody { @for entry in history { (row(entry, now)) } }
             }
@@ -52,6 +52,7 @@ fn row(entry: &HistoryEntry, now: UnixMillis) -> Html {
             }
             td.wide { @if let Some(key) = &entry.key { (short(key.verifying_key)) } }
             td { (entry.key.as_ref().map_or("no key yet", |key| &key.origin)) }
+            td.wide { @if let Some(curve) = entry.curve { (curve.as_str()) } }
             td {
                 @match entry.obstacle {
                     Some(Obstacle::Current) => { "Current" }

@@ -9,7 +9,7 @@ use zkpnet_prover::files::{LoadError, Sources, open, open_key, open_r1cs};
 /// The parts in a circuit on BLS12-381. Of a circuit on BN254, this reads only a header.
 ///
 /// # Errors
-/// Refuses parts that compute wrong results, unless they are allowed.
+/// Refuses parts that are wrong or unsafe there, unless they are allowed.
 pub fn admit_bn254_parts(
     sources: &Sources,
     key: Option<&Path>,

@@ -7,6 +7,7 @@ use super::keys::check_key_secret;
 use super::memory::{memory_of_files, memory_without_key};
 use super::origin::{Standing, from_ceremony, setup_error};
 use crate::KeyOrigin;
+use zkpnet_circom::Curve;
 use zkpnet_groth16::circom::{self, KeyCheck, TestKeys, Verifier};
 use zkpnet_groth16::{KeygenProgress, Stop};
 use zkpnet_prover::description::Details;
@@ -67,10 +68,17 @@ pub fn inspect(
 }
 
 /// Reads only the header of the constraints, or else that of the key.
-pub fn public_signals_of(sources: &Sources, key: Option<&Path>) -> Result<u32, LoadError> {
+pub fn curve_and_public_signals(
+    sources: &Sources,
+    key: Option<&Path>,
+) -> Result<(Curve, u32), LoadError> {
     match (&sources.r1cs, key) {
-        (Some(r1cs), _) => Ok(open_r1cs(r1cs)?.header().public_signals()),
-        (None, Some(key)) => Ok(open_key(key)?.header().public_signals),
+        (Some(r1cs), _) => {
+            open_r1cs(r1cs).map(|file| (file.header().curve, file.header().public_signals()))
+        }
+        (None, Some(key)) => {
+            open_key(key).map(|file| (file.header().curve, file.header().public_signals))
+        }
         (None, None) => Err(LoadError::new("zkey", "is missing")),
     }
 }

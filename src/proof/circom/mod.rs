@@ -17,7 +17,7 @@ mod scan;
 
 pub use self::bn254_parts::admit_bn254_parts;
 pub use self::input_list::InputList;
-pub use self::inspection::{Inspection, inspect, public_signals_of, require_distinct_wires};
+pub use self::inspection::{Inspection, curve_and_public_signals, inspect, require_distinct_wires};
 pub use self::keys::{check_key_secret, compare_ceremony_headers, require_memory_to_check};
 pub use self::keys::{make_key, verifier_of_key};
 pub(crate) use self::memory::{memory_beside_program, memory_of_files};

@@ -134,7 +134,7 @@ fn a_program_needs_no_sym_but_gets_no_json_until_the_inputs_are_listed() {
             let mut add = add_files(client, name, &paths);
             let said = succeeded(add.args(["--inputs", MARKED_LIST]).args(options));
             assert!(
-                said.contains("(commitment, today, years)") && !said.contains("warning"),
+                said.contains("(commitment, today, years)") && !said.contains("no JSON"),
                 "{said}"
             );
         }

@@ -1,15 +1,35 @@
-//! Recognises the equations of Baby Jubjub.
+//! Recognises the equations and the long constants of Baby Jubjub.
 //!
-//! Its constants are so small that other circuits can have them, for example in a table, or to
-//! compute on this curve with big integers. So only whole equations count.
+//! The equations' constants are so small that other circuits can have them, for example in a table,
+//! or to compute on this curve with big integers. So only whole equations count.
 
 use super::row::{Row, SmallTerm};
+use super::scalar::{Field, Scalar};
 
 /// The curve is `A·x² + y² = 1 + D·x²·y²`.
 pub(super) const A: u32 = 168_700;
 pub(super) const D: u32 = 168_696;
 /// In Montgomery's form, it is `v² = u³ + MONTGOMERY_A·u² + u`.
 const MONTGOMERY_A: u32 = 168_698;
+
+/// Bits 64 to 127 of the subgroup's order, and of the coordinates of `BASE8`.
+const LONG_CONSTANTS: [u64; 3] =
+    [0xab3e_edb8_3920_ee0a, 0x2ab8_d801_0534_e0b6, 0xfce0_051f_b9e1_3377];
+
+/// Whether this is a long constant. A comparison subtracts it from a high power of two, and may add
+/// 1. That only inverts these bits.
+#[inline]
+pub(super) fn is_constant(field: &Field, value: Scalar) -> bool {
+    let is_known = |bits: u64| LONG_CONSTANTS.contains(&bits) || LONG_CONSTANTS.contains(&!bits);
+    is_known(value[1]) || is_known(field.negative(value)[1])
+}
+
+/// Whether a row's constant is a long one over a power of two. `--O2` divides by that when it
+/// solves a sum of bits for one of them. This takes long, so only rows with such a sum are tried.
+pub(super) fn is_scaled_constant(field: &Field, value: Scalar, row: &Row) -> bool {
+    let multiples = std::iter::successors(Some(value), |value| Some(field.doubled(*value)));
+    row.a.terms >= 250 && multiples.take(256).any(|value| is_constant(field, value))
+}
 
 /// Whether this row, which follows `before`, belongs to one of circomlib's templates.
 pub(super) fn is_in(before: &Row, row: &Row) -> bool {

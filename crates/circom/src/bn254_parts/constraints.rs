@@ -47,6 +47,8 @@ struct Search<'a> {
     terms: u64,
     before: Row,
     row: Row,
+    /// The row's constants in A, B and C, if they are not small.
+    long_constants: [Option<Scalar>; 3],
     comparisons: Comparisons,
     found: BTreeSet<Bn254Part>,
 }
@@ -61,6 +63,7 @@ impl<'a> Search<'a> {
             terms: 0,
             before: Row::default(),
             row: Row::default(),
+            long_constants: [None; 3],
             found: BTreeSet::new(),
         }
     }
@@ -89,6 +92,12 @@ impl<'a> Search<'a> {
                 if let Some(hash) = hashes::with(value).or_else(|| hashes::with(negative)) {
                     self.found.insert(hash);
                 }
+                if baby_jubjub::is_constant(&self.field, value) {
+                    self.found.insert(Bn254Part::BabyJubjubConstant);
+                }
+                if wire == 0 {
+                    self.long_constants[matrix.min(2)] = Some(value);
+                }
                 None
             }
         };
@@ -103,6 +112,10 @@ impl<'a> Search<'a> {
     fn end_row(&mut self) {
         if baby_jubjub::is_in(&self.before, &self.row) {
             self.found.insert(Bn254Part::BabyJubjub);
+        }
+        let mut constants = std::mem::take(&mut self.long_constants).into_iter().flatten();
+        if constants.any(|value| baby_jubjub::is_scaled_constant(&self.field, value, &self.row)) {
+            self.found.insert(Bn254Part::BabyJubjubConstant);
         }
         if let Some(part) = self.comparisons.take(&self.row) {
             self.found.insert(part);

@@ -4,8 +4,8 @@
 //! circomlib 3 takes its constants from the field, but has the same names of templates and signals.
 //! So a name alone proves nothing, and a part is known by its constants.
 //!
-//! A false refusal costs more than a miss. So a wrong part must also have the form of circomlib's
-//! constraints. Each search reads its file once, with constant memory.
+//! A false refusal costs more than a miss. So a part with small constants must also have the form
+//! of circomlib's constraints. Each search reads its file once, with constant memory.
 
 mod baby_jubjub;
 mod comparison;
@@ -69,21 +69,22 @@ impl Bn254Parts {
         (!names.is_empty()).then(|| names.join(", "))
     }
 
-    /// All parts, the wrong ones first.
+    /// All parts, the refused ones first.
     pub fn iter(&self) -> impl Iterator<Item = Bn254Part> {
         self.0.iter().copied()
     }
 
-    /// Why a file for BLS12-381 is refused, if a part is wrong. The text follows the file's name.
+    /// Why a file for BLS12-381 is refused, if it is. The text follows the file's name.
     #[must_use]
     pub fn refusal(&self) -> Option<String> {
-        let wrong: Vec<_> = self.iter().filter(|part| part.is_wrong()).collect();
-        let titles: Vec<_> = wrong.into_iter().map(Bn254Part::title).collect();
+        let refused = self.iter().filter(|part| part.is_refused());
+        let titles: Vec<_> = refused.map(Bn254Part::title).collect();
         // circom 2.3 changed its default prime, so the curve may be an accident.
         (!titles.is_empty()).then(|| {
             format!(
-                "has parts of circomlib 2 that compute wrong results on BLS12-381: {}. Compile the \
-                 circuit with circomlib 3, or with `--prime bn128` if it is meant for BN254",
+                "has parts for BN254 that are wrong or unsafe on BLS12-381: {}. Compile the circuit \
+                 with circomlib 3 and its constants, or with `--prime bn128` if it is meant for \
+                 BN254",
                 titles.join("; ")
             )
         })

@@ -9,6 +9,8 @@ use std::fmt;
 pub enum Bn254Part {
     /// The curve over the scalar field of BN254.
     BabyJubjub,
+    /// The order or the base point of that curve, which users copy into their own templates.
+    BabyJubjubConstant,
     /// The check that 254 bits are below the modulus.
     AliasCheck,
     /// The comparison with half of BN254's modulus.
@@ -22,8 +24,9 @@ pub enum Bn254Part {
 }
 
 impl Bn254Part {
-    pub(super) const ALL: [Self; 6] = [
+    pub(super) const ALL: [Self; 7] = [
         Self::BabyJubjub,
+        Self::BabyJubjubConstant,
         Self::AliasCheck,
         Self::Sign,
         Self::Poseidon,
@@ -31,16 +34,18 @@ impl Bn254Part {
         Self::MimcSponge,
     ];
 
-    /// Whether it computes wrong results on BLS12-381. Otherwise its security there is unknown.
+    /// Whether a circuit on BLS12-381 is refused for it. MiMC only gets a warning, because
+    /// circomlib 3 has no version of it to move to.
     #[must_use]
-    pub const fn is_wrong(self) -> bool {
-        matches!(self, Self::BabyJubjub | Self::AliasCheck | Self::Sign)
+    pub const fn is_refused(self) -> bool {
+        !matches!(self, Self::Mimc7 | Self::MimcSponge)
     }
 
     /// The service stores these names, so they must not change.
     pub(super) const fn name(self) -> &'static str {
         match self {
             Self::BabyJubjub => "Baby Jubjub",
+            Self::BabyJubjubConstant => "a constant of Baby Jubjub",
             Self::AliasCheck => "AliasCheck",
             Self::Sign => "Sign",
             Self::Poseidon => "Poseidon",
@@ -53,6 +58,7 @@ impl Bn254Part {
     pub(super) const fn title(self) -> &'static str {
         match self {
             Self::BabyJubjub => "Baby Jubjub (also in EdDSA, Pedersen and EscalarMul)",
+            Self::BabyJubjubConstant => "Baby Jubjub's order or base point",
             Self::AliasCheck => "AliasCheck (also in Num2Bits_strict, SMT and EdDSA)",
             Self::Sign => "Sign (also in Point2Bits_Strict and Bits2Point_Strict)",
             Self::Poseidon | Self::Mimc7 | Self::MimcSponge => self.name(),
@@ -64,6 +70,7 @@ impl fmt::Display for Bn254Part {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let fault = match self {
             Self::BabyJubjub => "computes wrong results on BLS12-381, where it is another curve",
+            Self::BabyJubjubConstant => "does not fit Jubjub, which is the curve on BLS12-381",
             Self::AliasCheck => "has 254 bits, and refuses most values on BLS12-381",
             Self::Sign => "has the modulus of BN254, and gives wrong answers on BLS12-381",
             Self::Poseidon | Self::Mimc7 | Self::MimcSponge => {
@@ -73,6 +80,7 @@ impl fmt::Display for Bn254Part {
         // A file for BN254 may come from circomlib 3 already, and then needs only the other prime.
         let remedy = match self {
             Self::Mimc7 | Self::MimcSponge => "use the Poseidon of circomlib 3",
+            Self::BabyJubjubConstant => "use circomlib 3, and replace it in your own templates",
             _ => "compile with circomlib 3 and `--prime bls12381`",
         };
         write!(f, "{} {fault}: {remedy}", self.title())

@@ -20,6 +20,15 @@ pub(super) const fn small(number: Scalar) -> Option<u128> {
     }
 }
 
+#[inline]
+fn difference(mut from: Scalar, number: Scalar) -> Scalar {
+    let mut borrow = false;
+    for (limb, taken) in from.iter_mut().zip(number) {
+        (*limb, borrow) = limb.borrowing_sub(taken, borrow);
+    }
+    from
+}
+
 /// The scalar field of a curve.
 pub(super) struct Field {
     pub(super) modulus: Scalar,
@@ -38,11 +47,20 @@ impl Field {
 
     #[inline]
     pub(super) fn negative(&self, number: Scalar) -> Scalar {
-        let (mut negative, mut borrow) = (self.modulus, false);
-        for (limb, taken) in negative.iter_mut().zip(number) {
-            (*limb, borrow) = limb.borrowing_sub(taken, borrow);
-        }
-        negative
+        difference(self.modulus, number)
+    }
+
+    /// Both moduli leave a spare bit for this.
+    pub(super) fn doubled(&self, number: Scalar) -> Scalar {
+        let [first, second, third, fourth] = number;
+        let twice = [
+            first << 1,
+            second << 1 | first >> 63,
+            third << 1 | second >> 63,
+            fourth << 1 | third >> 63,
+        ];
+        let is_reduced = twice.iter().rev().lt(self.modulus.iter().rev());
+        if is_reduced { twice } else { difference(twice, self.modulus) }
     }
 
     /// Divides by 2^256, and so leaves the Montgomery form.

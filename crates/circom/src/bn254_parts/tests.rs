@@ -4,7 +4,9 @@ use std::io::{Cursor, Write as _};
 
 use num_bigint::{BigInt, Sign as IntegerSign};
 
-use super::Bn254Part::{AliasCheck, BabyJubjub, Mimc7, MimcSponge, Poseidon, Sign};
+use super::Bn254Part::{
+    AliasCheck, BabyJubjub, BabyJubjubConstant, Mimc7, MimcSponge, Poseidon, Sign,
+};
 use super::*;
 use crate::Curve::{Bls12_381, Bn254};
 use crate::{Curve, Matrix, Part, R1cs, Term, ZkeyHeader, ZkeyWriter};
@@ -154,6 +156,32 @@ fn the_equations_of_baby_jubjub_are_found_on_both_curves() {
 }
 
 #[test]
+fn the_order_and_the_base_point_of_baby_jubjub_are_found_in_comparisons() {
+    let number = |digits: &str| digits.parse::<BigInt>().unwrap();
+    let order =
+        number("2736030358979909402780800718157159386076813972158567259200215660948447373041");
+    let x = number("5299619240641551281634865583518297030282874472190772894086521144482721001553");
+    let y = number("16950150798460657717958625567821834550301663161624707787222815936182638968203");
+    let rows = |value: BigInt| [[vec![(0, value), (1, 1.into())], vec![(2, 1.into())], Vec::new()]];
+    let power = BigInt::from(1) << 251u32;
+    for value in [&power - &order, &power + &order - 1, order.clone(), x, y] {
+        for rows in [rows(-&value), rows(value)] {
+            for curve in Curve::ALL {
+                assert_eq!(found(curve, &rows), [BabyJubjubConstant]);
+            }
+            assert_eq!(found_in_key(&rows), [BabyJubjubConstant]);
+        }
+    }
+    for curve in Curve::ALL {
+        let divisor = (BigInt::from(1) << 250u32).modinv(&modulus(curve)).unwrap();
+        let sum = [vec![(0, (&power - &order) * divisor)], long_sum()].concat();
+        assert_eq!(found(curve, &[[sum.clone(), sum, Vec::new()]]), [BabyJubjubConstant]);
+    }
+    let of_jubjub = hex("0e7db4ea6533afa906673b0101343b00a6682093ccc81082d0970e5ed6f72cb7");
+    assert_eq!(found(Bls12_381, &rows(power - of_jubjub)), []);
+}
+
+#[test]
 fn the_same_numbers_in_other_equations_are_no_curve() {
     let table = (168_690..168_710).flat_map(|n| {
         [
@@ -260,13 +288,15 @@ fn a_stopped_search_gives_no_result() {
 }
 
 #[test]
-fn stored_names_stay_readable_and_only_wrong_parts_are_refused() {
-    let stored = "Baby Jubjub, AliasCheck, Sign, Poseidon, MiMC7, MiMCSponge";
+fn stored_names_stay_readable_and_only_mimc_is_accepted() {
+    let stored = "Baby Jubjub, a constant of Baby Jubjub, AliasCheck, Sign, Poseidon, MiMC7, \
+                  MiMCSponge";
     let all = Bn254Parts::named(stored);
     assert_eq!(all.iter().collect::<Vec<_>>(), Bn254Part::ALL);
     assert_eq!(all.names().as_deref(), Some(stored));
     assert!(all.refusal().is_some_and(|text| text.contains("Sign") && !text.contains("MiMC")));
-    assert_eq!(Bn254Parts::named("Poseidon, MiMC7, MiMCSponge").refusal(), None);
+    assert!(Bn254Parts::named("Poseidon").refusal().is_some());
+    assert_eq!(Bn254Parts::named("MiMC7, MiMCSponge").refusal(), None);
     // The last release stored the name of a signal, which circomlib 3 has too.
     assert_eq!(Bn254Parts::named("main.Sign.comp.sout").names(), None);
 }

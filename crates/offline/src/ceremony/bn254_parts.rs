@@ -1,5 +1,6 @@
 //! What `groth16 setup` and `r1cs info` say about the parts of circomlib that are tied to BN254.
 
+use crate::Verdict;
 use crate::code::Coded;
 use crate::console::Console;
 use crate::files::{open_constraints, unusable};
@@ -32,13 +33,13 @@ pub(super) fn admit(
     Ok(())
 }
 
-/// Lists the parts on either curve.
-pub(super) fn list(file: &Input, console: &Console) -> anyhow::Result<()> {
+/// Lists the parts on either curve. Any part fails the command, so that a build can stop.
+pub(super) fn list(file: &Input, console: &Console) -> anyhow::Result<Verdict> {
     let parts = find(file, &mut open_constraints(file)?, console)?;
     let names = parts.names().unwrap_or_else(|| "none found".to_owned());
     console.say("INFO", &format!("Parts tied to BN254: {names}"));
     parts.iter().for_each(|part| console.say("INFO", &part.to_string()));
-    Ok(())
+    Ok(if parts.iter().next().is_some() { Verdict::No } else { Verdict::Done })
 }
 
 fn find(

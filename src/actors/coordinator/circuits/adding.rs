@@ -324,6 +324,7 @@ impl CircuitService {
         let is_in_service =
             self.added(&new.id).is_some_and(|known| known.circuit.constraints.digest == new.r1cs);
         options.allow_bn254_parts |= is_in_service;
+        options.allow_bn254 = self.requirements.allow_bn254 || is_in_service;
         options.allow_repeated_wires = is_in_service;
         let limits = self.limits;
         self.checked(&new.id, uploaded, stored, job, move |files, progress, stop| {

@@ -38,8 +38,10 @@ pub struct AddOptions {
     pub replace: bool,
     /// Whether a key with which anyone can forge proofs is accepted, with the origin `dev`.
     pub allow_test_key: bool,
-    /// Whether parts of circomlib that compute wrong results on BLS12-381 are accepted.
+    /// Whether parts for BN254 that are wrong or unsafe on BLS12-381 are accepted.
     pub allow_bn254_parts: bool,
+    /// Whether it may be on BN254. The leader sets this.
+    pub allow_bn254: bool,
     /// Whether a sum may have a wire twice. The leader sets this for constraints in service.
     pub allow_repeated_wires: bool,
     /// Whether the leader may make a development key in place of the missing `.zkey`.

@@ -1,6 +1,8 @@
 //! The recent versions of a circuit, and whether it can go back to each.
 
 use super::CircuitService;
+use super::views::details;
+use zkpnet_circom::Curve;
 use zkpnet_ledger::{
     CircuitId, Digest, Gone, KeyLabel, Ledger, Revision, RevisionState, UnixMillis, VersionName,
 };
@@ -12,6 +14,8 @@ pub struct HistoryEntry {
     /// When it became the current one. `None` if that is not recorded.
     pub since: Option<UnixMillis>,
     pub key: Option<KeyLabel>,
+    /// `None` if the version is not kept.
+    pub curve: Option<Curve>,
     /// `None` if the circuit can go back to it.
     pub obstacle: Option<Obstacle>,
     /// Whether the current one followed it when that was added.
@@ -88,8 +92,14 @@ impl CircuitService {
         let present = ledger.circuit(&revision.circuit).map(zkpnet_ledger::Circuit::label);
         let needs_dev_key = obstacle.is_none()
             && key.as_ref().is_some_and(|key| self.needs_consent(key, present.as_ref()));
+        let circuit = match &revision.state {
+            RevisionState::Current => ledger.user_circuit(&revision.circuit),
+            RevisionState::Kept(kept) => Some(&kept.circuit),
+            RevisionState::Gone(..) => None,
+        };
+        let curve = circuit.and_then(details).map(|details| details.description.curve);
         let Revision { version, at: since, .. } = *revision;
-        HistoryEntry { version, since, key, obstacle, is_previous: false, needs_dev_key }
+        HistoryEntry { version, since, key, curve, obstacle, is_previous: false, needs_dev_key }
     }
 
     /// As with `circuit add`, no circuit gets a development key unasked. Only `zkpnet dev` takes

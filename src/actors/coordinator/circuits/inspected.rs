@@ -5,6 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 use zkpnet_base::codec;
 use zkpnet_base::telemetry::memory;
+use zkpnet_circom::Curve;
 use zkpnet_groth16::circom::TestKeys;
 use zkpnet_groth16::{KeygenProgress, Stop};
 use zkpnet_ledger::{
@@ -71,7 +72,12 @@ pub(super) fn inspect(
     let (sources, key) = paths(files, &circuit, new.zkey);
     let sources = Sources { compiled, ..sources };
     let file = if sources.r1cs.is_some() { "r1cs" } else { "zkey" };
-    limits.check_signals(file, circom::public_signals_of(&sources, key.as_deref())?)?;
+    let (curve, public_signals) = circom::curve_and_public_signals(&sources, key.as_deref())?;
+    if curve == Curve::Bn254 && !options.allow_bn254 {
+        let reason = "is for BN254, and `keys.allow_bn254` is false; see docs/bls12-381.md";
+        return Err(LoadError::new(file, reason).into());
+    }
+    limits.check_signals(file, public_signals)?;
     let ptau = new.ptau.map(|ptau| files.path(&ptau));
     key.as_deref().map_or(Ok(()), require_memory_to_check)?;
     if !options.allow_repeated_wires {

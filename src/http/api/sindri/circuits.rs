@@ -152,9 +152,9 @@ pub(crate) async fn create_circuit(
 ) -> Result<HttpResponse, Problem> {
     // Many clients read the answer only after they have sent everything.
     drop(receive(&request, payload, &limits).await);
-    let detail = "zkpnet does not compile circuits: run `circom --r1cs --wasm --sym` yourself, and \
-                  then `zkpnet circuit add --name NAME:TAG` with its output; proofs are requested \
-                  as before";
+    let detail = "zkpnet does not compile circuits: run `circom --r1cs --wasm --sym --prime \
+                  bls12381` yourself, and then `zkpnet circuit add --name NAME:TAG` with its \
+                  output; proofs are requested as before";
     Err(Problem::new(ProblemCode::NotSupported, detail))
 }
 
