@@ -18,7 +18,7 @@ const ZKEY: &[u8] = include_bytes!("../../../docs/examples/age-check/circuit.zke
 const SIGNALS: [&str; 3] = ["commitment", "today", "years"];
 
 pub(super) fn tell(client: &Client) -> anyhow::Result<()> {
-    println!("2. Adding a circom circuit on BN254 from two files, a .wasm and a .zkey ...");
+    println!("2. Adding a circom circuit on BLS12-381 from two files, a .wasm and a .zkey ...");
     add_small_circuit(client, NAME, WASM, ZKEY)?;
     println!("   Added as {NAME}. Its key is for tests only: anyone can forge proofs with it.\n");
 

@@ -20,7 +20,7 @@ fn the_demo_proves_its_tasks_checks_the_proofs_and_ends_well() {
     );
     assert!(told.contains("Valid:") && told.contains("does not verify"), "{told}");
     // The public signals of the circom circuit, as snarkjs computes them.
-    let public = include_str!("../../fixtures/circom/bn128/age_check/public.json");
+    let public = include_str!("../../fixtures/circom/bls12381/age_check/public.json");
     let public: Vec<String> = serde_json::from_str(public).unwrap();
     let signals =
         format!("commitment  {}\n   today       20261217\n   years       18\n   Valid:", public[0]);
