@@ -10,6 +10,7 @@ use crate::system::is_standard_output;
 use crate::waiting::Waiting;
 use crate::{is_snarkjs, print_line, print_warning};
 use std::cell::{Cell, RefCell};
+use std::collections::BTreeSet;
 use std::io::{self, Write as _};
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -40,6 +41,10 @@ pub(super) struct Console {
     /// Whether an output file goes to standard output.
     is_displaced: Cell<bool>,
     caller: Option<Caller>,
+    /// Whether the command is at one of many files, whose details would hide its result.
+    is_in_part: Cell<bool>,
+    /// The warnings about such files so far.
+    warnings: RefCell<BTreeSet<String>>,
 }
 
 /// A program that has called the command as a function. Such a command prints nothing, and changes
@@ -51,7 +56,13 @@ struct Caller {
 
 impl Console {
     pub(super) const fn new(is_verbose: bool) -> Self {
-        Self { is_verbose, is_displaced: Cell::new(false), caller: None }
+        Self {
+            is_verbose,
+            is_displaced: Cell::new(false),
+            caller: None,
+            is_in_part: Cell::new(false),
+            warnings: RefCell::new(BTreeSet::new()),
+        }
     }
 
     /// A console that keeps its lines.
@@ -72,8 +83,24 @@ impl Console {
         self.is_displaced.set(self.is_displaced.get() || is_standard_output(output));
     }
 
+    /// Leaves standard output to the command's result.
+    pub(super) fn keep_output_clear(&self) {
+        self.is_displaced.set(true);
+    }
+
+    /// Names one of many files, and does its work. Only warnings that are new get through.
+    pub(super) fn as_part<T>(&self, title: &str, work: impl FnOnce() -> T) -> T {
+        tell(title);
+        self.is_in_part.set(true);
+        let result = work();
+        self.is_in_part.set(false);
+        result
+    }
+
     pub(super) fn say(&self, level: &'static str, text: &str) {
         match &self.caller {
+            None if self.is_in_part.get() && level == "INFO" => {}
+            None if self.is_in_part.get() && level == "WARN" => self.warn(text),
             Some(caller) => caller.lines.borrow_mut().push((level, text.into())),
             None => print(&log_line(level, text), self.is_displaced.get()),
         }
@@ -81,7 +108,11 @@ impl Console {
 
     /// As [`Self::say`], but a command prints this to standard error.
     pub(super) fn warn(&self, text: &str) {
-        if self.is_of_function() { self.say("WARN", text) } else { print_warning(text) }
+        if self.is_of_function() {
+            self.say("WARN", text);
+        } else if !self.is_in_part.get() || self.warnings.borrow_mut().insert(text.to_owned()) {
+            print_warning(text);
+        }
     }
 
     /// Uses snarkjs' form, so that participants can compare the output of both programs.

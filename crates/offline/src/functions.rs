@@ -124,7 +124,7 @@ impl Call {
 
     pub fn verify_key(self, basis: Basis, ptau: Input, zkey: &Input) -> Outcome {
         let origin = Origin { basis, ptau, test_keys: self.test_keys };
-        let checked = keys::verify(zkey, &origin, &self.console);
+        let checked = keys::verify(zkey, &origin, None, &self.console).map(drop);
         self.report(checked.map(no_hash), is_of_ceremony)
     }
 

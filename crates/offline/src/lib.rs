@@ -233,12 +233,18 @@ enum ZkeyCommand {
     /// Verify a key against --r1cs and --ptau, add a secret contribution, and print its hash
     Contribute(ceremony::ContributeKeyArgs),
     /// Add a contribution that follows from a public random value
-    Beacon(ceremony::BeaconArgs),
+    Beacon(ceremony::BeaconKeyArgs),
     /// Check a key's ceremony, and list its contributions; exits with 0 if valid and with 1 if not
     Verify(ceremony::VerifyKeyArgs),
     /// Write what a verifier needs, or the whole key
     #[command(subcommand)]
     Export(ExportCommand),
+    /// Contribute to a key in bellman's format
+    #[command(subcommand)]
+    Bellman(ceremony::bellman::BellmanCommand),
+    /// Add contributions that were made in another format
+    #[command(subcommand)]
+    Import(ceremony::bellman::ImportCommand),
     /// Write a copy of a proving key that makes the same proofs in less time
     #[command(
         after_help = format!("This takes minutes: about 5 CPU minutes for 2^18 constraints, and 40 for 2^21.
@@ -290,6 +296,8 @@ enum ExportCommand {
     Soliditycalldata(CalldataArgs),
     /// Write the whole proving key as JSON
     Json(contents::KeyArgs),
+    /// Write the proving key for a contributor who uses bellman's format
+    Bellman(ceremony::bellman::ExportArgs),
 }
 
 #[derive(Debug, clap::Args)]
@@ -384,7 +392,7 @@ impl R1csArgs {
     fn run(&self) -> anyhow::Result<Verdict> {
         let console = Console::new(self.verbosity.verbose);
         match &self.command {
-            R1csCommand::Info(args) => done(args.run(&console)),
+            R1csCommand::Info(args) => args.run(&console),
             R1csCommand::Print(args) => contents::constraints::print(args),
             R1csCommand::Export(export) => done(export.run(&console)),
         }
@@ -437,14 +445,17 @@ impl ZkeyArgs {
         let console = Console::new(self.verbosity.verbose);
         match &self.command {
             ZkeyCommand::Contribute(args) => done(args.run(&console)),
-            ZkeyCommand::Beacon(args) => done(args.add_to_key(&console)),
+            ZkeyCommand::Beacon(args) => done(args.run(&console)),
             ZkeyCommand::Verify(args) => done(args.run(&console)),
             ZkeyCommand::Export(command) => match command {
                 ExportCommand::Verificationkey(args) => zkey::export_key(args, &console),
                 ExportCommand::Solidityverifier(args) => zkey::export_contract(args, &console),
                 ExportCommand::Soliditycalldata(args) => zkey::print_calldata(args),
                 ExportCommand::Json(export) => done(export.run(&console)),
+                ExportCommand::Bellman(export) => done(export.run(&console)),
             },
+            ZkeyCommand::Bellman(command) => done(command.run(&console)),
+            ZkeyCommand::Import(command) => done(command.run(&console)),
             ZkeyCommand::Prepare(args) => prepare::prepare_key(args, &console),
             ZkeyCommand::Convert(args) => convert::convert_key(args, &console),
         }

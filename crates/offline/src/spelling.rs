@@ -10,7 +10,7 @@ use std::ffi::OsString;
 type Spellings = (&'static str, &'static [&'static str]);
 
 /// The last lines are incomplete commands, for which clap prints the help.
-const COMMANDS: [Spellings; 32] = [
+const COMMANDS: [Spellings; 40] = [
     ("groth16 fullprove", &["g16f", "g16i"]),
     ("groth16 prove", &["g16p", "zpw", "zksnark proof", "proof"]),
     ("groth16 verify", &["g16v", "verify"]),
@@ -36,6 +36,14 @@ const COMMANDS: [Spellings; 32] = [
     ("wtns export json", &["wej"]),
     ("zkey export json", &["zkej"]),
     ("powersoftau export json", &["ptej"]),
+    ("powersoftau export challenge", &["ptec"]),
+    ("powersoftau challenge contribute", &["ptcc"]),
+    ("powersoftau import response", &["ptir"]),
+    ("powersoftau convert", &["ptcv"]),
+    ("powersoftau truncate", &["ptt"]),
+    ("zkey export bellman", &["zkeb"]),
+    ("zkey bellman contribute", &["zkbc"]),
+    ("zkey import bellman", &["zkib"]),
     ("powersoftau prepare", &[]),
     ("powersoftau", &[]),
     ("r1cs", &[]),
@@ -46,15 +54,7 @@ const COMMANDS: [Spellings; 32] = [
 ];
 
 /// The other commands of snarkjs.
-const LACKING: [Spellings; 19] = [
-    ("powersoftau export challenge", &["ptec"]),
-    ("powersoftau challenge contribute", &["ptcc"]),
-    ("powersoftau import response", &["ptir"]),
-    ("powersoftau convert", &["ptcv"]),
-    ("powersoftau truncate", &["ptt"]),
-    ("zkey export bellman", &["zkeb"]),
-    ("zkey bellman contribute", &["zkbc"]),
-    ("zkey import bellman", &["zkib"]),
+const LACKING: [Spellings; 11] = [
     ("plonk setup", &["pks"]),
     ("plonk prove", &["pkp"]),
     ("plonk fullprove", &["pkf"]),
@@ -203,10 +203,18 @@ fn arguments_and_options<'a>(
 
 /// The name of an option that scripts give to this command, although it changes nothing.
 fn without_effect(command: &str, option: &OsString) -> Option<&'static str> {
+    // A response and a key in bellman's format have no place for a name.
+    let takes_name = command.contains(" import ")
+        || command
+            .split_once(' ')
+            .is_some_and(|(_, rest)| ["contribute", "beacon"].contains(&rest));
     match (name_and_value(option)?.0, command.rsplit(' ').next()?) {
-        (_, "contribute") | ("n" | "name", "beacon") => None,
+        ("n" | "name", _) if takes_name => None,
+        ("e" | "entropy", "contribute") => None,
         ("e" | "entropy", _) => Some("entropy"),
         ("n" | "name", _) => Some("name"),
+        // Every response is checked.
+        ("nocheck", "response") => Some("nocheck"),
         // A generator of circom 2 does not report these events.
         ("g" | "get", "debug") => Some("get"),
         ("s" | "set", "debug") => Some("set"),
@@ -233,14 +241,15 @@ fn is_option(word: &OsString) -> bool {
 fn known_option(word: &OsString) -> Option<Option<OsString>> {
     // `--allow-test-key=false` must not allow anything.
     let flag = word.to_str()?.trim_start_matches('-');
-    if matches!(flag, "allow-test-key" | "allow-bn254-parts" | "bn254-parts" | "unchecked") {
+    if ["allow-test-key", "allow-bn254-parts", "bn254-parts", "unchecked", "json"].contains(&flag) {
         return Some(Some(format!("--{flag}").into()));
     }
     let (name, value) = name_and_value(word)?;
     match name {
         "v" | "verbose" => Some(Some("--verbose".into())),
         "h" | "help" => Some(Some("--help".into())),
-        "protocol" | "ca" | "checkadditions" => Some(None),
+        "nopoints" if value.is_empty() => Some(Some("--nopoints".into())),
+        "nocheck" | "protocol" | "ca" | "checkadditions" => Some(None),
         _ => Some(Some(format!("{}={value}", with_value(name)?).into())),
     }
 }

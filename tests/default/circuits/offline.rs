@@ -2,6 +2,8 @@
 
 mod cache;
 mod ceremony;
+mod ceremony_exchanges;
+mod ceremony_folders;
 mod ceremony_mistakes;
 mod contents;
 mod contributing;

@@ -34,9 +34,31 @@ pub(crate) fn check_memory_lock(is_optional: bool) -> anyhow::Result<UnlockedMem
     })
 }
 
+#[derive(Debug, clap::Args)]
+pub(crate) struct SecretArgs {
+    /// Text to mix with the operating system's randomness, which is always used. Other users may
+    /// see it, so better leave this out, and type or pipe the text
+    #[arg(long, short, value_name = "TEXT")]
+    entropy: Option<std::ffi::OsString>,
+    /// Go on if the secret cannot be kept out of swap [env: ZKPNET_ALLOW_UNLOCKED_MEMORY=1]
+    #[arg(long)]
+    allow_unlocked_memory: bool,
+}
+
 impl ContributeArgs {
     pub(super) fn with<T>(
         &self,
+        console: &Console,
+        work: impl FnOnce(Participant<'_>) -> anyhow::Result<T>,
+    ) -> anyhow::Result<T> {
+        self.secret.with(self.name.as_deref(), console, work)
+    }
+}
+
+impl SecretArgs {
+    pub(super) fn with<T>(
+        &self,
+        name: Option<&str>,
         console: &Console,
         work: impl FnOnce(Participant<'_>) -> anyhow::Result<T>,
     ) -> anyhow::Result<T> {
@@ -45,7 +67,7 @@ impl ContributeArgs {
         let unlocked = check_memory_lock(self.allow_unlocked_memory)?;
         let given = self.entropy.as_ref().map(|text| text.as_encoded_bytes().to_vec().into());
         let entropy = given.map_or_else(|| entropy::read(console), Ok)?;
-        let by = Contributor { name: self.name.as_deref(), secret: Secret::Random(&entropy) };
+        let by = Contributor { name, secret: Secret::Random(&entropy) };
         work(Participant { by, unlocked })
     }
 }

@@ -13,8 +13,8 @@ use zkpnet_groth16::circom::{KeyCheck, SetupError, TestKeys, check_beacon_work};
 use zkpnet_prover::environment::{ALLOW_UNCHECKED_KEY, is_set};
 use zkpnet_prover::files::Reader;
 
-const RISK: &str = "If its sender has planted a point in it, your contribution lets them forge \
-                    proofs, and the final key need not show that.";
+pub(super) const RISK: &str = "If its sender has planted a point in it, your contribution lets \
+                               them forge proofs, and the final key need not show that.";
 
 /// What the user has said about the check.
 #[derive(Clone)]
@@ -29,6 +29,10 @@ pub(crate) struct InputCheck {
 impl InputCheck {
     pub(crate) const fn usual(test_keys: TestKeys) -> Self {
         Self { files: None, test_keys, allows_unchecked: false }
+    }
+
+    pub(super) fn is_optional(&self) -> bool {
+        self.files.is_none() && (self.allows_unchecked || is_set(ALLOW_UNCHECKED_KEY))
     }
 
     /// Returns whether the key is known to follow from its circuit. It fails instead of returning
@@ -47,7 +51,7 @@ impl InputCheck {
             console.say("INFO", &format!("{old} follows from your own setup or check."));
             return Ok(true);
         }
-        if self.allows_unchecked || is_set(ALLOW_UNCHECKED_KEY) {
+        if self.is_optional() {
             console.say("WARN", &format!("{old} is not verified. {RISK}"));
             return Ok(false);
         }

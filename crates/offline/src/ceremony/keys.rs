@@ -1,10 +1,9 @@
 //! The second phase of a ceremony, from the constraints to a verified key.
 
+use super::bn254_parts;
 use super::contributor::{Participant, build_on, require_expected, say_beacon};
 use super::input_check::{InputCheck, warn_of_slow_beacons};
 use super::known_keys::{self, Content};
-use super::{BeaconArgs, ContributeKeyArgs, Files, InfoArgs, SetupArgs};
-use super::{VerifyKeyArgs, VerifyKeyCommand, bn254_parts};
 use crate::console::Console;
 use crate::files::{
     open, open_constraints, open_key, open_powers, open_unambiguous_constraints, say_unchecked,
@@ -14,11 +13,11 @@ use crate::output_file::check_place_for_key;
 use crate::place::{Input, Target};
 use crate::test_keys::admit;
 use crate::{instructions, printable};
-use anyhow::Context as _;
+use anyhow::{Context as _, ensure};
 use num_bigint::BigUint;
 use zkpnet_circom::{Curve, R1csCounts, R1csFile, Zkey};
 use zkpnet_groth16::circom::steps::{Secret, StepError, Tip};
-use zkpnet_groth16::circom::{KeyCheck, SetupError, TestKeys, check_secret};
+use zkpnet_groth16::circom::{KeyCheck, Setup, SetupError, TestKeys, check_secret};
 use zkpnet_prover::files::Reader;
 
 /// What a key must follow from, besides the powers of tau.
@@ -42,68 +41,6 @@ pub(crate) struct Allowed {
     pub(crate) test_keys: TestKeys,
     /// The environment can allow these too.
     pub(crate) bn254_parts: bool,
-}
-
-impl InfoArgs {
-    pub(crate) fn run(&self, console: &Console) -> anyhow::Result<()> {
-        let r1cs = Input::from(&self.r1cs);
-        info(&r1cs, console)?;
-        if self.bn254_parts { bn254_parts::list(&r1cs, console) } else { Ok(()) }
-    }
-}
-
-impl SetupArgs {
-    pub(crate) fn run(&self, console: &Console) -> anyhow::Result<()> {
-        let [r1cs, ptau] = [&self.circuit.r1cs, &self.circuit.ptau].map(Input::from);
-        let test_keys = self.circuit.test_keys.choice();
-        let allowed = Allowed { test_keys, bn254_parts: self.allow_bn254_parts };
-        setup(&r1cs, &ptau, Target::Path(&self.zkey), allowed, console).map(drop)
-    }
-}
-
-impl ContributeKeyArgs {
-    pub(crate) fn run(&self, console: &Console) -> anyhow::Result<()> {
-        let Files { old, new } = &self.contribution.files;
-        let check = InputCheck {
-            files: self
-                .r1cs
-                .as_ref()
-                .zip(self.ptau.as_ref())
-                .map(|(r1cs, ptau)| [r1cs.into(), ptau.into()]),
-            test_keys: self.test_keys.choice(),
-            allows_unchecked: self.unchecked,
-        };
-        let expected = self.contribution.expect.as_deref();
-        self.contribution.with(console, |by| {
-            contribute(&old.into(), Target::Path(new), by, expected, &check, console).map(drop)
-        })
-    }
-}
-
-impl BeaconArgs {
-    pub(crate) fn add_to_key(&self, console: &Console) -> anyhow::Result<()> {
-        let Files { old, new } = &self.files;
-        let check = InputCheck::usual(TestKeys::Refuse);
-        self.with(|by| {
-            contribute(&old.into(), Target::Path(new), by, None, &check, console).map(drop)
-        })
-    }
-}
-
-impl VerifyKeyArgs {
-    pub(crate) fn run(&self, console: &Console) -> anyhow::Result<()> {
-        let (basis, ptau, test_keys, zkey) = match &self.command {
-            Some(VerifyKeyCommand::Init { first, ptau, zkey, test_keys }) => {
-                (Basis::FirstKey(first.into()), ptau, test_keys, zkey)
-            }
-            None => {
-                let super::Circuit { r1cs, ptau, test_keys } = &self.circuit;
-                (Basis::Constraints(r1cs.into()), ptau, test_keys, &self.zkey)
-            }
-        };
-        let origin = Origin { basis, ptau: ptau.into(), test_keys: test_keys.choice() };
-        verify(&zkey.into(), &origin, console)
-    }
 }
 
 /// Prints the counts of any `.r1cs`, also of one that Groth16 cannot prove.
@@ -151,6 +88,7 @@ pub(crate) fn setup(
     let mut powers = open_powers(ptau)?;
     check_place_for_key(&new)?;
     bn254_parts::admit(constraints, &mut r1cs, allowed.bn254_parts, console)?;
+    let curve = r1cs.header().curve;
     let write = |choice| {
         write_step("making the key", &mut new, console, |step, file| {
             let hash = step.new_key(r1cs.as_any_file(), powers.as_any_file(), choice, file)?;
@@ -161,6 +99,9 @@ pub(crate) fn setup(
         |error: &anyhow::Error| error.downcast_ref().is_some_and(StepError::is_forgeable);
     let (hash, content) = admit("this key", write, is_forgeable, allowed.test_keys, console)?;
     content.remember(new.path().is_some());
+    if let Some(warning) = curve.warning() {
+        console.warn(warning);
+    }
     console.say_hash("Circuit hash", &hash);
     let next = crate::line("zkey contribute OLD NEW");
     console.say("INFO", &format!("Anyone can forge proofs for this key until you run `{next}`."));
@@ -210,7 +151,13 @@ pub(crate) fn contribute(
     Ok(made.hash)
 }
 
-pub(crate) fn verify(zkey: &Input, origin: &Origin, console: &Console) -> anyhow::Result<()> {
+/// One of the contributions must have a hash that begins with `expected`.
+pub(crate) fn verify(
+    zkey: &Input,
+    origin: &Origin,
+    expected: Option<&[u8]>,
+    console: &Console,
+) -> anyhow::Result<Setup> {
     let Origin { basis, ptau, test_keys } = origin;
     instructions::choose(console)?;
     let (mut r1cs, first): (Option<R1csFile<Reader>>, _) = match basis {
@@ -253,9 +200,15 @@ pub(crate) fn verify(zkey: &Input, origin: &Origin, console: &Console) -> anyhow
     }
     say_unchecked(zkey, &key.unknown_sections(), console);
     warn_of_slow_beacons(&mut powers, console);
+    let has = |start| setup.contributions.iter().any(|own| own.hash.starts_with(start));
+    ensure!(expected.is_none_or(has), "{zkey} lacks the contribution that --expect names");
+    say_verified(ptau, console);
+    Ok(setup)
+}
+
+pub(super) fn say_verified(ptau: &Input, console: &Console) {
     let next = crate::line("powersoftau verify");
     let rest = format!("The points of {ptau} that this check does not need are left to `{next}`.");
     console.say("INFO", &rest);
     console.say("INFO", "ZKey Ok!");
-    Ok(())
 }

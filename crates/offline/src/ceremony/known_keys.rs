@@ -32,6 +32,19 @@ impl Content {
         Ok(Self(hash))
     }
 
+    /// Stands for a step that this user has taken. No file has such a hash.
+    pub(super) fn of_step(parts: &[&[u8]]) -> Self {
+        let mut hasher = blake3::Hasher::new_derive_key("zkpnet: a step of a ceremony");
+        for part in parts {
+            hasher.update(blake3::hash(part).as_bytes());
+        }
+        Self(hasher.finalize())
+    }
+
+    pub(super) const fn as_bytes(&self) -> &[u8] {
+        self.0.as_bytes()
+    }
+
     pub(super) fn is_known(self) -> bool {
         OF_PROCESS.lock().unwrap_or_else(PoisonError::into_inner).contains(&self)
             || folder().is_some_and(|folder| is_own(&folder) && self.mark_in(&folder).is_file())

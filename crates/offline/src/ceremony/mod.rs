@@ -1,15 +1,22 @@
 //! The commands of a ceremony: `powersoftau`, `groth16 setup`, `zkey contribute`, `zkey beacon`,
-//! `zkey verify` and `r1cs info`. This file has their arguments, and `keys` and `powers` run them.
+//! `zkey verify` and `r1cs info`. This file has their arguments, and `key_commands` and `powers`
+//! run them.
 
+pub(super) mod bellman;
 mod bn254_parts;
+mod challenges;
 pub(super) mod contributor;
 mod entropy;
+mod exchange;
+mod folders;
 pub(super) mod input_check;
+mod key_commands;
 pub(super) mod keys;
 mod known_keys;
 pub(super) mod powers;
 mod public_hashes;
 mod public_powers;
+mod round;
 
 use crate::test_keys::TestKeyOption;
 use clap::builder::{PossibleValue, TypedValueParser};
@@ -19,7 +26,7 @@ use zkpnet_circom::Curve;
 #[derive(Debug, clap::Subcommand)]
 pub(super) enum PowersCommand {
     /// Begin the first phase of a ceremony, which all circuits up to a size can share
-    #[command(after_help = format!("Example:\n  {}", crate::line("powersoftau new bn128 12 pot_0.ptau")))]
+    #[command(after_help = format!("Example:\n  {}", crate::line("powersoftau new bls12381 12 pot_0.ptau")))]
     New(NewArgs),
     /// Check the points, add a secret contribution, and print its hash
     Contribute(ContributeArgs),
@@ -32,7 +39,39 @@ pub(super) enum PowersCommand {
     Verify(VerifyPowersArgs),
     /// Write the powers in another format
     #[command(subcommand)]
-    Export(crate::contents::PowersExport),
+    Export(PowersExport),
+    /// Contribute to an exported challenge
+    #[command(subcommand)]
+    Challenge(challenges::ChallengeCommand),
+    /// Add a contribution that was made to an exported challenge
+    #[command(subcommand)]
+    Import(challenges::ImportCommand),
+    /// Write a copy for each smaller power, as NAME_01.ptau and so on
+    Truncate {
+        /// The powers of tau
+        ptau: PathBuf,
+    },
+    /// Complete a file that an early snarkjs has prepared; the same as `prepare phase2`
+    Convert(Files),
+}
+
+#[derive(Debug, clap::Subcommand)]
+pub(super) enum PowersExport {
+    /// Verify the file, and write its contributions and its points as JSON
+    Json {
+        /// The powers of tau
+        ptau: PathBuf,
+        /// Where to write them
+        json: PathBuf,
+    },
+    /// Write the challenge for a contributor who uses `challenge contribute`, or another program
+    Challenge {
+        /// The powers of tau
+        ptau: PathBuf,
+        /// Where to write the challenge
+        #[arg(default_value = "challenge")]
+        challenge: PathBuf,
+    },
 }
 
 #[derive(Debug, clap::Subcommand)]
@@ -69,16 +108,11 @@ pub(super) struct ContributeArgs {
     /// Your name, for the record
     #[arg(long, short)]
     name: Option<String>,
-    /// Text to mix with the operating system's randomness, which is always used. Other users may
-    /// see it, so better leave this out, and type or pipe the text
-    #[arg(long, short, value_name = "TEXT")]
-    entropy: Option<std::ffi::OsString>,
+    #[command(flatten)]
+    secret: contributor::SecretArgs,
     /// Refuse a file whose last contribution has another hash; its first line is enough
     #[arg(long, value_name = "HASH", value_parser = expected_hash)]
     expect: Option<Box<[u8]>>,
-    /// Go on if the secret cannot be kept out of swap [env: ZKPNET_ALLOW_UNLOCKED_MEMORY=1]
-    #[arg(long)]
-    allow_unlocked_memory: bool,
 }
 
 #[derive(Debug, clap::Args)]
@@ -96,6 +130,23 @@ pub(super) struct ContributeKeyArgs {
     unchecked: bool,
     #[command(flatten)]
     test_keys: TestKeyOption,
+    #[command(flatten)]
+    form: FolderForm,
+}
+
+#[derive(Debug, clap::Args)]
+struct FolderForm {
+    /// With folders in place of the .r1cs and .zkey files, print the result as JSON
+    #[arg(long)]
+    json: bool,
+}
+
+#[derive(Debug, clap::Args)]
+pub(super) struct BeaconKeyArgs {
+    #[command(flatten)]
+    beacon: BeaconArgs,
+    #[command(flatten)]
+    form: FolderForm,
 }
 
 #[derive(Debug, clap::Args)]
@@ -111,6 +162,9 @@ pub(super) struct BeaconArgs {
     /// A name for the record
     #[arg(long, short)]
     name: Option<String>,
+    /// Refuse a file whose last contribution has another hash; its first line is enough
+    #[arg(long, value_name = "HASH", value_parser = expected_hash)]
+    expect: Option<Box<[u8]>>,
 }
 
 #[derive(Debug, clap::Args)]
@@ -123,7 +177,7 @@ pub(super) struct VerifyPowersArgs {
 
 #[derive(Debug, clap::Args)]
 struct Circuit {
-    /// The constraints
+    /// The constraints, or a folder of them
     #[arg(default_value = "circuit.r1cs")]
     r1cs: PathBuf,
     /// The prepared powers of tau
@@ -140,10 +194,12 @@ pub(super) struct SetupArgs {
     /// Where to write the proving key
     #[arg(default_value = "circuit_0000.zkey")]
     zkey: PathBuf,
-    /// Accept parts of circomlib that compute wrong results on BLS12-381 [env:
+    /// Accept parts for BN254 that are wrong or unsafe on BLS12-381 [env:
     /// ZKPNET_ALLOW_BN254_PARTS=1]
     #[arg(long)]
     allow_bn254_parts: bool,
+    #[command(flatten)]
+    form: FolderForm,
 }
 
 #[derive(Debug, clap::Subcommand)]
@@ -171,9 +227,14 @@ pub(super) struct VerifyKeyArgs {
     command: Option<VerifyKeyCommand>,
     #[command(flatten)]
     circuit: Circuit,
-    /// The proving key
+    /// The proving key, or a folder of them
     #[arg(default_value = "circuit_final.zkey")]
     zkey: PathBuf,
+    /// Fail unless a contribution has this hash; its first line is enough
+    #[arg(long, value_name = "HASH", value_parser = expected_hash)]
+    expect: Option<Box<[u8]>>,
+    #[command(flatten)]
+    form: FolderForm,
 }
 
 #[derive(Debug, clap::Args)]
@@ -181,7 +242,7 @@ pub(super) struct InfoArgs {
     /// The constraints
     #[arg(default_value = "circuit.r1cs")]
     r1cs: PathBuf,
-    /// Also list the parts of circomlib that are tied to BN254, and must be replaced on BLS12-381
+    /// Also list the parts that are tied to BN254, and exit with 1 if there are any
     #[arg(long)]
     bn254_parts: bool,
 }

@@ -2,17 +2,21 @@
 
 use super::contributor::{Participant, build_on, say_beacon};
 use super::public_powers::open_and_identify;
-use super::{Files, NewArgs, PowersCommand, PrepareCommand, VerifyPowersArgs};
+use super::{
+    Files, NewArgs, PowersCommand, PowersExport, PrepareCommand, VerifyPowersArgs, challenges,
+};
 use crate::console::Console;
+use crate::contents::{self, Kind};
 use crate::files::{open_powers, say_unchecked, write_step};
 use crate::output_file::check_place_for_powers;
 use crate::place::{Input, Target};
 use crate::test_keys::admit;
 use crate::{instructions, printable};
 use anyhow::Context as _;
+use std::path::Path;
 use zkpnet_circom::Curve;
-use zkpnet_groth16::circom::TestKeys;
 use zkpnet_groth16::circom::steps::{Step, StepError, Tip};
+use zkpnet_groth16::circom::{SetupError, TestKeys};
 
 pub(crate) fn run(command: &PowersCommand, console: &Console) -> anyhow::Result<()> {
     instructions::choose(console)?;
@@ -28,14 +32,23 @@ pub(crate) fn run(command: &PowersCommand, console: &Console) -> anyhow::Result<
         PowersCommand::Contribute(args) => {
             args.with(console, |by| add(&args.files, by, args.expect.as_deref()))
         }
-        PowersCommand::Beacon(args) => args.with(|by| add(&args.files, by, None)),
-        PowersCommand::Prepare(PrepareCommand::Phase2(Files { old, new })) => {
+        PowersCommand::Beacon(args) => args.with(|by| add(&args.files, by, args.expect.as_deref())),
+        PowersCommand::Prepare(PrepareCommand::Phase2(Files { old, new }))
+        | PowersCommand::Convert(Files { old, new }) => {
             prepare(&old.into(), Target::Path(new), console)
         }
         PowersCommand::Verify(VerifyPowersArgs { ptau, test_keys }) => {
             verify(&ptau.into(), test_keys.choice(), console)
         }
-        PowersCommand::Export(export) => export.run(console),
+        PowersCommand::Export(PowersExport::Json { ptau, json }) => {
+            contents::export(Kind::Powers, &ptau.into(), Target::Path(json), console)
+        }
+        PowersCommand::Export(PowersExport::Challenge { ptau, challenge }) => {
+            challenges::export(ptau, challenge, console)
+        }
+        PowersCommand::Challenge(command) => command.run(console),
+        PowersCommand::Import(command) => command.run(console),
+        PowersCommand::Truncate { ptau } => truncate(ptau, console),
     }
 }
 
@@ -50,6 +63,9 @@ pub(crate) fn new(
     let challenge = write_step("writing the powers", &mut to, console, |step, file| {
         step.new_powers(curve, power, file)
     })?;
+    if let Some(warning) = curve.warning() {
+        console.warn(warning);
+    }
     console.say_hash("First Contribution Hash", &challenge);
     Ok(challenge)
 }
@@ -84,6 +100,24 @@ pub(crate) fn prepare(old: &Input, mut new: Target<'_>, console: &Console) -> an
     check_place_for_powers(&new)?;
     write_step("preparing the second phase", &mut new, console, move |step, file| {
         step.prepare_powers(powers.as_any_file(), file)
+    })
+}
+
+fn truncate(ptau: &Path, console: &Console) -> anyhow::Result<()> {
+    let mut powers = open_powers(&ptau.into())?;
+    // This bounds the power, which only the header claims so far.
+    powers.check_lengths(&[]).map_err(SetupError::PowersFile)?;
+    let path_for = |power: u32| {
+        let mut name = ptau.file_stem().unwrap_or_default().to_owned();
+        name.push(format!("_{power:02}.ptau"));
+        (power, ptau.with_file_name(name))
+    };
+    let outputs: Vec<_> = (1..powers.power()).map(path_for).collect();
+    outputs.iter().try_for_each(|(_, path)| check_place_for_powers(&Target::Path(path)))?;
+    outputs.iter().try_for_each(|(power, path)| {
+        write_step("truncating", &mut Target::Path(path), console, |step, file| {
+            step.truncate_powers(powers.as_any_file(), *power, file)
+        })
     })
 }
 

@@ -43,17 +43,6 @@ pub(super) enum ConstraintsExport {
     },
 }
 
-#[derive(Debug, clap::Subcommand)]
-pub(super) enum PowersExport {
-    /// Verify the file, and write its contributions and its points as JSON
-    Json {
-        /// The powers of tau
-        ptau: PathBuf,
-        /// Where to write them
-        json: PathBuf,
-    },
-}
-
 #[derive(Debug, clap::Args)]
 pub(super) struct KeyArgs {
     /// The proving key
@@ -85,13 +74,6 @@ impl ConstraintsExport {
         let Self::Json { r1cs, json } = self;
         let json = json.clone().unwrap_or_else(|| r1cs.with_extension("json"));
         export(Kind::Constraints, &r1cs.into(), Target::Path(&json), console)
-    }
-}
-
-impl PowersExport {
-    pub(super) fn run(&self, console: &Console) -> anyhow::Result<()> {
-        let Self::Json { ptau, json } = self;
-        export(Kind::Powers, &ptau.into(), Target::Path(json), console)
     }
 }
 

@@ -58,7 +58,8 @@ fn prove_factors_and_run_a_ceremony(folder: &Folder, (prime, curve): (&str, &str
     assert!(said.ends_with("OK!\n"), "{said}");
     assert_eq!(folder.json("proof/public.json"), json!(["33"]));
 
-    let said = follow(CEREMONY, &["Get a", "Make the", "Verify both", "Add the"]);
+    let said = follow(CEREMONY, &["Get a", "Make the", "Verify both", "Several", "Add the"]);
+    assert!(said.contains("round #1 Ann"), "{said}");
     assert!(said.contains("Powers of Tau Ok!") && said.contains("contribution #2 Ben"), "{said}");
     proves_for_the_exported_key(&node.client, folder, "factors", Tool::Zkpnet);
     assert_eq!(folder.json("proof.json")["curve"], prime);
@@ -123,7 +124,7 @@ fn the_example_is_the_fixture_without_a_proof() {
     for file in files {
         let name = file.file_name().into_string().unwrap();
         assert!(!["proof.json", "public.json"].contains(&name.as_str()), "{name}");
-        let [own, fixture] = [file.path(), age_check("bn128", &name)].map(std::fs::read);
+        let [own, fixture] = [file.path(), age_check("bls12381", &name)].map(std::fs::read);
         assert!(own.unwrap() == fixture.unwrap(), "{name} differs from the fixture");
     }
 }
