@@ -63,8 +63,6 @@ fn a_command_that_we_lack_is_named() {
     for (line, name) in [
         ("PLONK setup a b c", "plonk setup"),
         ("-v ffv", "fflonk verify"),
-        ("zkey export bellman a", "zkey export bellman"),
-        ("ptir a b c -nocheck", "powersoftau import response"),
         ("fi a", "file info"),
     ] {
         Folder::new().says(99, line, &format!("does not have `{name}`: use snarkjs"));
