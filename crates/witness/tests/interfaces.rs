@@ -264,7 +264,7 @@ fn a_division_by_zero_is_the_fault_of_the_inputs() {
     let divide = "(drop (i32.div_u (i32.const 1) (i32.sub (call $sum) (i32.const 15))))";
     let error = witness(&generator(NEWEST, &PLAIN, divide), INPUTS).unwrap_err();
     assert!(error.is_of_inputs() && error.to_string().ends_with("divides by zero"), "{error}");
-    let unknown = generator(NEWEST, &PLAIN, "(call $exception (i32.const 9))");
+    let unknown = generator(NEWEST, &PLAIN, "(call $exception (i32.const 10))");
     assert!(!witness(&unknown, INPUTS).unwrap_err().is_of_inputs());
 }
 

@@ -60,11 +60,9 @@ fn the_option_for_plonks_counts_gives_the_usual_ones_and_a_warning() {
 
 #[test]
 fn a_command_that_we_lack_is_named() {
-    for (line, name) in [
-        ("PLONK setup a b c", "plonk setup"),
-        ("-v ffv", "fflonk verify"),
-        ("fi a", "file info"),
-    ] {
+    for (line, name) in
+        [("PLONK setup a b c", "plonk setup"), ("-v ffv", "fflonk verify"), ("fi a", "file info")]
+    {
         Folder::new().says(99, line, &format!("does not have `{name}`: use snarkjs"));
     }
 }
