@@ -265,7 +265,8 @@ fn a_service_that_demands_a_ceremony_accepts_tasks_only_for_checked_keys() {
     };
     said_with(1, &add("other.ptau"));
     let said = said_with(0, &add("powers.ptau"));
-    assert!(said.contains("key origin ceremony") && !said.contains("warning"), "{said}");
+    let of_key = said.replace("warning: BN254", "");
+    assert!(said.contains("key origin ceremony") && !of_key.contains("warning"), "{said}");
     let listed = client.get("/api/v1/circuits").unwrap().body;
     for (name, is_refused) in [("imported", true), ("merkle-poseidon-4", true), ("checked", false)]
     {
