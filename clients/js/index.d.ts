@@ -379,6 +379,8 @@ export interface Circuit {
   keep_inputs?: boolean;
   /** True if proofs merge equal values. */
   merge_equal_values?: boolean;
+  /** The parts for BN254 that a circuit on BLS12-381 has, with commas between them. */
+  bn254_parts?: string;
   /** Whether the leader computes the outputs. If false, they rest on trust in the worker. */
   outputs_checked?: boolean;
   /** What users should know about the circuit or its key. */

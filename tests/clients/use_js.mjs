@@ -116,7 +116,10 @@ const zkey = path("bn128", "circuit.zkey");
 const section = [Buffer.of(0, 0x80, 0x80, 0x80, 4), Buffer.alloc(8 << 20, 2)];
 writeFileSync("large.wasm", Buffer.concat([readFileSync(path("bn128", "own.wasm")), ...section]));
 const added = await client.addCircuit("js", { wasm: "large.wasm", zkey: readFileSync(zkey) });
-assert.deepEqual(added, (await client.circuits()).find((it) => it.circuit === "js:latest"));
+// Only the addition warns about the curve.
+const { warnings, ...stored } = added;
+assert.match(warnings.join("\n"), /^BN254 .*$/);
+assert.deepEqual(stored, (await client.circuits()).find((it) => it.circuit === "js:latest"));
 const full = await client.fullProve({ ...inputs, birth: new Uint16Array(inputs.birth) }, "js");
 assert.deepEqual(full, { proof: full.proof, publicSignals: signals });
 assert.deepEqual(Object.keys(full.proof).sort(), Object.keys(read("bn128", "proof")).sort());

@@ -121,6 +121,9 @@ def circuits_are_added_replaced_and_removed(client: zkpnet.Client) -> None:
     # A custom section of 8 MiB makes three pieces of the generator.
     wasm = (folder / "own.wasm").read_bytes() + b"\0\x80\x80\x80\x04" + b"\x01" * (8 << 20)
     added = client.add_circuit("python", wasm=wasm, zkey=folder / "circuit.zkey")
+    # Only the addition warns about the curve.
+    (warning,) = added.pop("warnings")
+    assert "BN254" in warning
     assert added in client.circuits()
     assert not client.add_circuit("python", check_inputs="worker")["outputs_checked"]
     proved = client.full_prove(read("bn128", "input"), "python")

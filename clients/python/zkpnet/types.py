@@ -374,6 +374,8 @@ class Circuit(TypedDict):
     """False if no task of the circuit keeps its inputs."""
     merge_equal_values: NotRequired[bool]
     """True if proofs merge equal values."""
+    bn254_parts: NotRequired[str]
+    """The parts for BN254 that a circuit on BLS12-381 has, with commas between them."""
     check_inputs: NotRequired[str]
     """Who checks the inputs: `auto`, `coordinator` or `worker`."""
     outputs_checked: NotRequired[bool]
