@@ -11,11 +11,12 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from pathlib import Path
 
-from formats import constraints_in, public_signals_in
+from formats import constraints_in, curve_in, public_signals_in
 from measure import Words, existing, installed, require, run
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
+CURVES = {"bls12381": "BLS12-381", "bn128": "BN254"}
 
 
 @dataclass(frozen=True)
@@ -101,11 +102,11 @@ class Bench:
             run([self.zkpnet, "zkey", "contribute", "initial.zkey", "circuit.zkey"], folder)
 
         name = f"chain-{constraints}-{signals}-{inputs}-{curve}"
-        return Circuit(self, f"chain, {constraints:,}", constraints, lambda: self.made(name, make))
+        return Circuit(self, f"chain, {constraints:,}", constraints, CURVES[curve], lambda: self.made(name, make))
 
     def given(self, folder: Path) -> "Circuit":
-        constraints = constraints_in(folder / "circuit.zkey")
-        return Circuit(self, f"{folder.name}, {constraints:,}", constraints, lambda: folder)
+        constraints, curve = constraints_in(folder / "circuit.zkey"), curve_in(folder / "circuit.zkey")
+        return Circuit(self, f"{folder.name}, {constraints:,}", constraints, CURVES[curve], lambda: folder)
 
 
 @dataclass(eq=False)
@@ -113,6 +114,7 @@ class Circuit:
     bench: Bench
     name: str
     constraints: int
+    curve: str
     source: Callable[[], Path]
 
     def file(self, name: str) -> Path:

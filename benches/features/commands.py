@@ -12,6 +12,7 @@ from pathlib import Path
 from circuits import Bench, Circuit, power_for
 from formats import SCALAR_MODULUS, public_signals_in, write_arkzkey, write_graph
 from measure import Check, Cost, Missing, Peer, Row, Words, command, cost_of, digest, hashing, installed, require, run
+from report import SNARKRS, WARM_SNARKRS
 
 FILES, CEREMONIES = "Witnesses and files", "Ceremonies"
 
@@ -27,6 +28,36 @@ def prove(circuit: Circuit, zkpnet: Path, key: str = "circuit.zkey", **variables
 
 def rapidsnark(circuit: Circuit) -> Peer:
     return Peer("rapidsnark", lambda: proving(circuit, [circuit.bench.peer("prover")]))
+
+
+def snarkrs(circuit: Circuit) -> Peer:
+    return Peer(SNARKRS, lambda: proving(circuit, [circuit.bench.peer("snarkrs"), "groth16", "prove"]))
+
+
+def snarkrs_bench(circuit: Circuit, backend: str, proofs: int) -> tuple[Words, Path]:
+    """A command that loads the key once, and fails unless all its proofs are valid, and the folder to run it in."""
+    program, folder = circuit.bench.peer("snarkrs"), circuit.bench.folder()
+    (folder / "circuit").mkdir()
+    key, public, _ = circuit.proved
+    files = {"circuit.zkey": circuit.file("circuit.zkey"), "circuit.wtns": circuit.folder / "witness.wtns"}
+    for name, file in (files | {"vkey.json": key, "public.json": public}).items():
+        (folder / "circuit" / name).symlink_to(file)
+    return [program, "bench", "--artifacts", ".", "--backend", backend, "--mode", "warm", "--reps", str(proofs)], folder
+
+
+def warm_snarkrs_on_cpu(circuit: Circuit) -> Peer:
+    """Its own clocks time the second proof, without the key's loading, the witness's parsing and the verification."""
+
+    def turn() -> Cost:
+        words, folder = snarkrs_bench(circuit, "cpu", 2)
+        # Our warm worker has tables, so snarkrs gets the ones that it offers for a key with many proofs.
+        process = cost_of(words, folder, G16_BENCH_CPU="1", G16_MSM_SHIFTED="auto", G16_BLS_MSM_SHIFTED="auto")
+        times = re.findall(r" rep=2 .* prove_ms=(\S+) cpu_ms=(\S+)", (folder / "stderr").read_text())
+        require(len(times) == 1, "snarkrs does not print the CPU time of its second proof")
+        wall_ms, cpu_ms = map(float, times[0])
+        return Cost(cpu_ms / 1e3, wall_ms / 1e3, process.peak_mib)
+
+    return Peer(WARM_SNARKRS, turn)
 
 
 def first_and_second(bench: Bench, words: Callable[[], Words], check: Check) -> dict[str, Callable[[Path], Cost]]:

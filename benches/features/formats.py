@@ -30,6 +30,11 @@ def constraints_in(zkey: Path) -> int:
     return int(row - wire)
 
 
+def curve_in(zkey: Path) -> str:
+    """The header begins with the bytes of a coordinate."""
+    return "bls12381" if section(zkey, 2, slice(1))[0] == 48 else "bn128"
+
+
 def public_signals_in(witness: Path, count: int) -> list[int]:
     return numbers(section(witness, 2, slice(32, 32 * (1 + count))))
 

@@ -12,7 +12,7 @@ from statistics import median
 from callers import Caller
 from circuits import Circuit
 from cluster import Cluster
-from commands import proving
+from commands import proving, snarkrs_bench
 from measure import Cost, Missing, Peer, Row, existing, run
 
 GPU = "On a GPU, in wall time"
@@ -47,14 +47,8 @@ def timed(work: Callable[[], object]) -> float:
 
 def warm_snarkrs(circuit: Circuit) -> Cost:
     """Its `bench` leaves the verification out of the time."""
-    folder = circuit.bench.folder()
-    (folder / "circuit").mkdir()
-    key, public, _ = circuit.proved
-    files = {"circuit.zkey": circuit.file("circuit.zkey"), "circuit.wtns": circuit.folder / "witness.wtns"}
-    for name, file in (files | {"vkey.json": key, "public.json": public}).items():
-        (folder / "circuit" / name).symlink_to(file)
-    options = ["--artifacts", ".", "--backend", "cuda", "--mode", "warm", "--reps", str(PROOFS), "--csv", "times"]
-    run([circuit.bench.peer("snarkrs"), "bench", *options], folder, **with_card())
+    words, folder = snarkrs_bench(circuit, "cuda", PROOFS)
+    run([*words, "--csv", "times"], folder, **with_card())
     with (folder / "times").open() as times:
         return wall(median(float(row["ms"]) for row in csv.DictReader(times)) / 1e3)
 

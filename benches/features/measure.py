@@ -73,6 +73,10 @@ class Row:
     turn: Callable[[Path], Cost]
     """It gets the program: zkpnet, or the baseline."""
     peer: Peer
+    other_peers: tuple[Peer, ...] = ()
+    """Each is a side under its own name."""
+    curve: str = ""
+    """A table of proofs is for one curve."""
 
 
 def require(is_right: bool, otherwise: str) -> None:
@@ -99,11 +103,11 @@ def cpu_seconds(pid: int) -> float:
 
 
 def cost_of(words: Words, folder: Path, **variables: str) -> Cost:
-    """Runs a program with this folder as its home. Its standard output goes to the file `stdout` there."""
+    """Runs a program with this folder as its home. Its output goes to the files `stdout` and `stderr` there."""
     environment = CALLER_ENVIRONMENT | {"HOME": str(folder)} | variables
     # A child's peak begins at its parent's, and this script needs more than a small prover.
     parent = [GNU_TIME, "-f", "%M", "-o", "peak"] if GNU_TIME else []
-    with (folder / "stdout").open("w+", errors="replace") as output, tempfile.TemporaryFile("w+", errors="replace") as log:
+    with (folder / "stdout").open("w+", errors="replace") as output, (folder / "stderr").open("w+", errors="replace") as log:
         begin = time.monotonic()
         process = subprocess.Popen([*parent, *words], cwd=folder, env=environment, stdin=subprocess.DEVNULL, stdout=output, stderr=log)
         os.waitid(os.P_PID, process.pid, os.WEXITED | os.WNOWAIT)

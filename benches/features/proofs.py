@@ -8,7 +8,7 @@ from pathlib import Path
 from callers import Caller, in_node, in_python
 from circuits import Bench, Circuit
 from cluster import CIRCUIT, Cluster
-from commands import first_and_second, prove, rapidsnark
+from commands import first_and_second, prove, rapidsnark, snarkrs, warm_snarkrs_on_cpu
 from libraries import of_tree
 from measure import Cost, Peer, Row, Words, floor, hashing, run, serial_part
 from report import PROOFS
@@ -49,7 +49,8 @@ def proofs(circuit: Circuit, has_all_interfaces: bool) -> list[Row]:
         **{f"`fullprove`, {name}": turn for name, turn in first_and_second(bench, fullprove, circuit.check_files).items()},
         "`groth16 prove`, prepared key": partial(prove, circuit, key="prepared.zkey"),
     }
-    rows = [Row(PROOFS, feature, circuit.name, turn, peer) for feature, turn in turns.items()]
+    others = dict.fromkeys(turns, snarkrs(circuit)) | {"warm task": warm_snarkrs_on_cpu(circuit)}
+    rows = [Row(PROOFS, feature, circuit.name, turn, peer, (others[feature],), circuit.curve) for feature, turn in turns.items()]
     if has_all_interfaces:
         rows += interfaces(circuit, circuit.name, warm, peer)
         rows.append(Row(TASKS, "HTTP, with a witness", circuit.name, lambda zkpnet: warm(zkpnet).task(circuit, True), peer))

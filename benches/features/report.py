@@ -10,6 +10,9 @@ from measure import Cost
 PROOFS = "Proofs"
 """This table has a line for each circuit, and a column for each feature."""
 OURS, BASELINE, PEER = "zkpnet", "baseline", "peer"
+SNARKRS, WARM_SNARKRS = "snarkrs", "warm snarkrs"
+FASTER = "the faster peer"
+"""In a ratio, it stands for the row's peer with the lowest median."""
 NOT_MEASURED, FAILED = "not measured", "failed"
 COLUMNS = ["feature", "input", "time", "wall time", "peak memory", "over baseline", "beside", "its time", "ratio", "rounds"]
 
@@ -33,6 +36,8 @@ class Result:
     """By side."""
     gaps: dict[str, str]
     """Why a side has no rounds."""
+    curve: str = ""
+    processor: str = ""
 
     @staticmethod
     def read(line: str) -> "Result":
@@ -40,9 +45,16 @@ class Result:
         rounds = {side: [Cost(**cost) for cost in costs] for side, costs in fields.pop("rounds").items()}
         return Result(rounds=rounds, **fields)
 
-    def ratios(self, side: str) -> list[float]:
-        pairs = zip(self.rounds.get(OURS, []), self.rounds.get(side, []), strict=False)
-        return [ours.seconds / other.seconds for ours, other in pairs]
+    def peers(self) -> list[str]:
+        return [side for side in (*self.rounds, *self.gaps) if side not in (OURS, BASELINE)]
+
+    def ratios(self, side: str, of: str = OURS) -> list[float]:
+        peers = self.peers()
+        # A peer that was not measured might have been the faster one.
+        if side == FASTER and len(peers) > 1 and not self.gaps.keys() & peers:
+            side = min(peers, key=lambda peer: median(cost.seconds for cost in self.rounds[peer]))
+        pairs = zip(self.rounds.get(of, []), self.rounds.get(side, []), strict=False)
+        return [own.seconds / other.seconds for own, other in pairs]
 
     def time(self, side: str) -> str:
         return self.gaps.get(side) or duration(median(cost.seconds for cost in self.rounds[side]))
@@ -51,8 +63,8 @@ class Result:
         mib = max((cost.peak_mib for cost in self.rounds.get(side, [])), default=0)
         return f"{mib:,.0f} MiB" if mib else ""
 
-    def ratio(self, side: str) -> str:
-        return figure(median(self.ratios(side))) if self.ratios(side) else ""
+    def ratio(self, side: str, of: str = OURS) -> str:
+        return figure(median(self.ratios(side, of))) if self.ratios(side, of) else ""
 
     def over_baseline(self) -> str:
         """The range of the rounds shows the noise."""
@@ -78,51 +90,69 @@ def markdown(title: str, head: list[str], rows: list[list[str]]) -> str:
     return "\n".join([f"### {title}", "", first, "|---" * len(columns) + "|", *others])
 
 
-def summary(results: list[Result], side: str, statistic: Callable[[list[float]], float]) -> dict[str, float]:
-    """For each feature, a statistic over the circuits' ratios."""
-    ratios: dict[str, list[float]] = {}
-    for result in results:
-        if result.table == PROOFS and result.ratios(side):
-            ratios.setdefault(result.feature, []).append(median(result.ratios(side)))
-    return {feature: statistic(values) for feature, values in ratios.items()}
+@dataclass(frozen=True)
+class Column:
+    """One side of the proofs: a peer, or zkpnet in one feature."""
+
+    side: str
+    results: dict[str, Result]
+    """By circuit."""
+
+    def ratios(self, over: str) -> list[float]:
+        """One for each circuit that has both sides."""
+        return [median(ratios) for result in self.results.values() if (ratios := result.ratios(over, self.side))]
 
 
-def by_circuit(results: list[Result]) -> list[str]:
-    features = list(dict.fromkeys(result.feature for result in results))
-    circuits: dict[str, dict[str, Result]] = {}
-    for result in results:
-        circuits.setdefault(result.input, {})[result.feature] = result
+def columns_of(proofs: list[Result]) -> dict[str, Column]:
+    """By heading, with the peers first."""
+    columns: dict[str, Column] = {}
+    # A circuit's rows repeat their peers. The one with the most rounds comes last, and stays.
+    for result in sorted(proofs, key=lambda result: len(result.ratios(PEER))):
+        for side in result.peers():
+            columns.setdefault(result.peer if side == PEER else side, Column(side, {})).results[result.input] = result
+    columns = dict(sorted(columns.items(), key=lambda item: (item[1].side != PEER, item[0])))
+    for result in proofs:
+        columns.setdefault(result.feature, Column(OURS, {})).results[result.input] = result
+    return columns
 
-    def table(title: str, cell: Callable[[Result], str], of_peer: Callable[[Result], str], side: str = "") -> str:
+
+def by_circuit(name: str, results: list[Result]) -> list[str]:
+    columns = columns_of(results)
+    ours = {heading: column for heading, column in columns.items() if column.side == OURS}
+
+    def table(title: str, shown: dict[str, Column], cell: Callable[[Result, str], str], over: str = "") -> str:
         rows = []
-        for name, found in circuits.items():
-            peer = of_peer(max(found.values(), key=lambda result: len(result.ratios(PEER))))
-            rows.append([name, peer, *(cell(found[feature]) if feature in found else "" for feature in features)])
-        for name, figures in (("median", summary(results, side, median)), ("worst case", summary(results, side, max))):
-            if figures:
-                cells = (figure(figures[feature]) if feature in figures else "" for feature in features)
-                rows.append([f"**{name}**", "", *cells])
-        return markdown(f"{PROOFS}: {title}", ["circuit, constraints", results[0].peer, *features], rows)
+        for circuit in dict.fromkeys(result.input for result in results):
+            cells = (cell(column.results[circuit], column.side) if circuit in column.results else "" for column in shown.values())
+            rows.append([circuit, *cells])
+        if over:
+            ratios = [column.ratios(over) for column in shown.values()]
+            rows.append(["**median**", *(figure(median(values)) if values else "" for values in ratios)])
+            rows.append(["**worst case**", *(figure(max(values)) if values else "" for values in ratios)])
+        return markdown(f"{name}: {title}", ["circuit, constraints", *shown], rows)
 
-    def measured(cell: Callable[[Result], str]) -> Callable[[Result], str]:
-        return lambda result: "" if result.gaps.get(OURS) == NOT_MEASURED else cell(result)
+    def measured(cell: Callable[[Result, str], str]) -> Callable[[Result, str], str]:
+        return lambda result, side: "" if side == OURS and result.gaps.get(OURS) == NOT_MEASURED else cell(result, side)
 
-    tables = [
-        table("CPU time", measured(lambda result: result.time(OURS)), lambda result: result.time(PEER)),
-        table("peak memory", lambda result: result.peak(OURS), lambda result: result.peak(PEER)),
-    ]
-    if summary(results, PEER, max):
-        tables.append(table(f"CPU time over {results[0].peer}", lambda result: result.ratio(PEER), lambda _: "", PEER))
-    if summary(results, BASELINE, max):
-        tables.append(table("CPU time over the baseline", measured(Result.over_baseline), lambda _: "", BASELINE))
+    def is_compared(side: str) -> bool:
+        return any(result.ratios(side) for result in results)
+
+    tables = [table("CPU time", columns, measured(Result.time)), table("peak memory", columns, Result.peak)]
+    if is_compared(PEER):
+        others = {heading: column for heading, column in columns.items() if column.side != PEER}
+        tables.append(table(f"CPU time over {results[0].peer}", others, lambda result, side: result.ratio(PEER, side), PEER))
+    if is_compared(FASTER):
+        tables.append(table(f"CPU time over {FASTER}", ours, lambda result, _: result.ratio(FASTER), FASTER))
+    if is_compared(BASELINE):
+        tables.append(table("CPU time over the baseline", ours, measured(lambda result, _: result.over_baseline()), BASELINE))
     return tables
 
 
 def tables(results: list[Result]) -> str:
     parts = []
-    for name in dict.fromkeys(result.table for result in results):
-        found = [result for result in results if result.table == name]
+    for name, curve in dict.fromkeys((result.table, result.curve) for result in results):
+        found = [result for result in results if (result.table, result.curve) == (name, curve)]
         features = [result.feature for result in found]
         rows = [result.cells() for result in sorted(found, key=lambda result: features.index(result.feature))]
-        parts += by_circuit(found) if name == PROOFS else [markdown(name, COLUMNS, rows)]
+        parts += by_circuit(f"{name} on {curve}" if curve else name, found) if name == PROOFS else [markdown(name, COLUMNS, rows)]
     return "\n\n".join(parts)

@@ -7,8 +7,8 @@ A CIRCUIT is a folder with circuit.zkey, circuit.wasm and input.json. It can als
 witness.wtns and prepared.zkey. Every circuit is proved. The other rows take a small and a large one,
 or inputs that are generated with circom.
 
-The folder of peers has rapidsnark's `prover`, `verifier` and `librapidsnark.so`, and `snarkjs.min.js`.
-A circuit on BLS12-381 needs rapidsnark 0.1.0 or later. The rows on a GPU need `snarkrs` with CUDA.
+The folder of peers has rapidsnark's `prover`, `verifier` and `librapidsnark.so`, `snarkjs.min.js`, and
+`snarkrs`. A circuit on BLS12-381 needs rapidsnark 0.1.0 or later. The rows on a GPU need snarkrs' CUDA.
 `circom` can be there, or on the PATH with `node`, `chromium` and GNU `time`. Beside each zkpnet are its
 `libzkpnet_c.so` and `examples/caller`. `bindings/node` and `clients` come from this checkout, unless
 they are beside the program too. A side that lacks something is reported as not measured.
@@ -16,6 +16,10 @@ they are beside the program too. A side that lacks something is reported as not 
 All sides take turns in shuffled rounds, and every result is checked. A time is the median CPU time of
 all processes of a side, until they are idle again. A ratio is the median of the rounds' ratios. Peak
 memory is that of the busiest process. ZKPNET_PROVER__INSTRUCTIONS is the only setting that is passed on.
+
+A warm task begins with JSON inputs, and ends with a verified and stored proof. Warm snarkrs only proves
+a witness that it has in memory. The faster peer is chosen for each circuit: rapidsnark, or else warm
+snarkrs for a warm task, and `snarkrs groth16 prove` for a command.
 """
 
 import argparse
@@ -74,6 +78,8 @@ def groups(bench: Bench, corpus: list[Circuit], small: Circuit, large: Circuit) 
 
 def measure(rows: list[Row], programs: dict[str, Path], rounds: int, seconds: float) -> list[Result]:
     sides = [{side: partial(row.turn, program) for side, program in programs.items()} | {PEER: row.peer.turn} for row in rows]
+    for row, turns in zip(rows, sides, strict=True):
+        turns.update((peer.name, peer.turn) for peer in row.other_peers)
     costs: dict[Turn, list[Cost]] = {turn: [] for turns in sides for turn in turns.values()}
     names = {turn: f"{title(row)}: {side}" for row, turns in zip(rows, sides, strict=True) for side, turn in turns.items()}
     gaps: dict[Turn, str] = {}
@@ -116,6 +122,8 @@ def measure(rows: list[Row], programs: dict[str, Path], rounds: int, seconds: fl
             row.peer.name,
             {side: costs[turn] for side, turn in turns.items() if turn not in gaps},
             {side: gaps[turn] for side, turn in turns.items() if turn in gaps},
+            row.curve,
+            processor(),
         )
         for row, turns in zip(rows, sides, strict=True)
     ]
@@ -139,7 +147,7 @@ def command_line() -> argparse.Namespace:
     add("--keep", type=Path, metavar="FOLDER", help="keep generated inputs here, and reuse them")
     add("--results", type=Path, metavar="FILE", help="append each finished row, and show all rows of this file")
     add("--show", action="store_true", help="only show the rows of --results")
-    add("--picture", type=Path, metavar="FILE.svg", help="draw the proofs beside rapidsnark's")
+    add("--picture", type=Path, metavar="FILE.svg", help="draw the proofs of one curve beside the peers'")
     options = parser.parse_args()
     for folder in filter(None, [*options.circuits, options.small, options.large]):
         if not (folder / "circuit.zkey").exists():
@@ -166,12 +174,15 @@ def selected_groups(options: argparse.Namespace, bench: Bench) -> Iterator[list[
             yield rows
 
 
-def machine(programs: dict[str, Path]) -> str:
+def processor() -> str:
     cpu = Path("/proc/cpuinfo").read_text()
     model = [*re.findall(r"^model name\s*: (.*)", cpu, re.MULTILINE), platform.machine()][0]
     vectors = ", ".join(sorted(set(re.findall(r"\b(?:avx2|avx512f|avx512ifma|asimd)\b", cpu))))
-    lines = [f"{model}, with {len(os.sched_getaffinity(0))} cores and {vectors or 'no vector instructions'}"]
-    lines += [f"{name}={value}" for name, value in INSTRUCTIONS.items()]
+    return f"{model}, with {len(os.sched_getaffinity(0))} cores and {vectors or 'no vector instructions'}"
+
+
+def machine(programs: dict[str, Path]) -> str:
+    lines = [processor(), *(f"{name}={value}" for name, value in INSTRUCTIONS.items())]
     return "\n".join(f"- {text}" for text in lines + [f"{side}: SHA-256 {digest(file)}" for side, file in programs.items()])
 
 
@@ -205,7 +216,8 @@ def main() -> None:
         if not options.show:
             measure_all(options, Path(scratch), file)
         # A row that was measured again replaces the earlier one.
-        latest = {title(result): result for result in map(Result.read, file.read_text().splitlines() if file.exists() else [])}
+        stored = map(Result.read, file.read_text().splitlines() if file.exists() else [])
+        latest = {(title(result), result.curve): result for result in stored}
     results = [result for result in latest.values() if is_selected(options, result)]
     if not results:
         raise SystemExit("no row matches")
