@@ -11,7 +11,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-parts=(default checks advisories libraries solc services scenarios variants kubernetes sanitize aarch64 systems from-git)
+parts=(default checks advisories libraries solc peers services scenarios variants kubernetes sanitize aarch64 systems from-git)
 usage() { echo "usage: $0 [--long [--list | PART]], where PART is one of: ${parts[*]}" >&2; exit 2; }
 long="" part="${2:-}"
 case "$#:$*" in
@@ -74,6 +74,11 @@ if [ "$part" = solc ] && ! solc --version > /dev/null 2>&1; then
     echo "skipped: the part solc, which needs solc on the PATH"
     exit 77
 fi
+# This part needs none of the system's parts.
+if [ "$part" = peers ]; then
+    run 1h tests/peers/run.py
+    exit "$status"
+fi
 scripts/parts.sh --check
 eval "$(scripts/parts.sh --environment)"
 target="$(realpath -m "${CARGO_TARGET_DIR:-target}")"
@@ -131,6 +136,7 @@ fi
 if wants advisories; then run 30m scripts/ci/deny.sh --advisories; fi
 if [ -n "$long" ]; then
     if wants checks; then run 30m cargo test --locked --manifest-path evidence/little-raft/Cargo.toml; fi
+    if wants peers; then run 1h tests/peers/run.py; fi
     if wants sanitize; then run 4h scripts/sanitize.sh; fi
     if wants aarch64; then run 4h scripts/aarch64.sh --crates; fi
     if wants systems; then run 4h scripts/systems.sh; fi

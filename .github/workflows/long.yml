@@ -16,7 +16,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [default, checks, advisories, libraries, solc, services, scenarios, variants, kubernetes, sanitize, aarch64, systems, from-git]
+        part: [default, checks, advisories, libraries, solc, peers, services, scenarios, variants, kubernetes, sanitize, aarch64, systems, from-git]
         # These parts have builds of their own. The others read the cache that test.yml saves.
         include:
           - { part: sanitize, cache: sanitize }
@@ -39,7 +39,25 @@ jobs:
         with:
           path: target/released
           key: released-${{ hashFiles('scripts/ci/released.sh') }}
+      - if: matrix.part == 'peers'
+        run: tests/peers/install.sh
       - run: scripts/ci/on-github.sh scripts/test.sh --long ${{ matrix.part }}
+
+  # A peer's new release shows here first. It does not stop our releases, which skip this job.
+  latest-peers:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      - uses: Swatinem/rust-cache@v2
+        with:
+          shared-key: test
+          save-if: false
+      - run: tests/peers/install.sh --latest
+      - run: scripts/ci/on-github.sh scripts/test.sh --long peers
 
   # Runners have processors that no developer may have, such as those with AVX-512 IFMA.
   speed:
@@ -55,6 +73,6 @@ jobs:
         with:
           persist-credentials: false
       - run: scripts/ci/on-github.sh cargo build --release --locked
-      - run: cargo install --locked --git https://github.com/iden3/circom --tag v2.2.3 circom
+      - run: . tests/peers/versions.env && cargo install --locked --git https://github.com/iden3/circom --tag "v$CIRCOM" circom
       - run: benches/features/run.py --zkpnet target/release/zkpnet | tee -a "$GITHUB_STEP_SUMMARY"
         shell: bash

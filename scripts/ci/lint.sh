@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Lints the new Python, JavaScript and shell files, and checks the types of those that are no tests.
-# It also lints GitHub's workflows.
+# Lints the new Python, JavaScript and shell files, and checks the types of those that are no tests,
+# and of tests/peers. It also lints GitHub's workflows.
 # A file is new unless scripts/lint/old-files.txt lists it. scripts/check.sh runs this script.
 #
 #   ./scripts/ci/lint.sh
@@ -36,7 +36,7 @@ while read -r file; do
         *.sh | *.bash) shell+=("$file") ;;
         *.py | *.pyi)
             python+=("$file")
-            [[ "/$file" == */tests/* ]] || python_source+=("$file")
+            [[ "/$file" == */tests/* && "$file" != tests/peers/* ]] || python_source+=("$file")
             ;;
         *.js | *.mjs | *.cjs | *.ts | *.mts | *.cts)
             javascript+=("$file")
