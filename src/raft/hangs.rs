@@ -75,6 +75,10 @@ impl Hangs {
         }
     }
 
+    pub(super) fn watch_if_begun(&self) -> Option<&Watch> {
+        self.watch.get()
+    }
+
     /// Waits for [`Self::begin_watch`].
     pub(super) async fn watch(&self) -> &Watch {
         loop {

@@ -32,6 +32,8 @@ use zkpnet_base::telemetry::liveness::{Liveness, LivenessProbes, Reading};
 
 /// The number of looks within the patience.
 const LOOKS: u32 = 20;
+/// How often the thread asks whether the watch has begun.
+const BEGIN_POLL: Duration = Duration::from_millis(100);
 /// A thread that computes gets this many times the patience.
 const BUSY_FACTOR: u32 = 6;
 /// The pauses after failed transfers. Each attempt refuses proposals while it lasts.
@@ -72,29 +74,48 @@ pub(super) async fn follow_lag(local: Arc<LocalNode>) {
 
 /// Runs until it is aborted. Stops Raft if the watchdog's thread fails.
 pub(super) async fn run(local: Arc<LocalNode>, publisher: Weak<watch::Sender<RaftStatus>>) {
-    let watch = local.elections.hangs.watch().await;
-    let (interval, pulses) = (watch.patience / LOOKS, Arc::new(AtomicU64::new(0)));
-    let mut judge = Judge::new(local.clone(), watch.probes.clone(), pulses.clone());
+    let pulses = Arc::new(AtomicU64::new(0));
     // Each side notices that the other has dropped its sender.
     let ((_running, aborted), (looking, ended)) = (mpsc::channel::<()>(), oneshot::channel::<()>());
+    let judge = Judge::new(local.clone(), pulses.clone());
     let look = move || {
-        while aborted.recv_timeout(interval) == Err(RecvTimeoutError::Timeout) {
-            judge.look();
-            if let Some(publisher) = publisher.upgrade() {
-                publish_deposition(&publisher, judge.local.status());
-            }
-        }
+        look_until(&aborted, judge, &publisher);
         drop(looking);
     };
+    // The thread starts before the watch, because the runtime may hang by then.
     let thread = std::thread::Builder::new().name(format!("raft-{}-watch", local.node)).spawn(look);
+    let assist = async {
+        let interval = local.elections.hangs.watch().await.patience / LOOKS;
+        tokio::join!(pulse(&local, &pulses, interval / 2), hand_over(&local, interval))
+    };
     tokio::select! {
         _ = ended => {}
-        () = pulse(&local, &pulses, interval / 2) => {}
-        () = hand_over(&local, interval) => {}
+        _ = assist => {}
     }
     let cause = thread.map_or_else(|error| format!("cannot start: {error}"), |_| "panicked".into());
     local.stores.log.note_failure(format!("raft stopped, because its watchdog {cause}"));
     let _ = local.raft.shutdown().await;
+}
+
+/// The work of the watchdog's thread.
+fn look_until(
+    aborted: &mpsc::Receiver<()>,
+    mut judge: Judge,
+    publisher: &Weak<watch::Sender<RaftStatus>>,
+) {
+    let local = judge.local.clone();
+    loop {
+        let watch = local.elections.hangs.watch_if_begun();
+        let interval = watch.map_or(BEGIN_POLL, |watch| watch.patience / LOOKS);
+        if aborted.recv_timeout(interval) != Err(RecvTimeoutError::Timeout) {
+            return;
+        }
+        let Some(watch) = watch else { continue };
+        judge.look(&watch.probes);
+        if let Some(publisher) = publisher.upgrade() {
+            publish_deposition(&publisher, local.status());
+        }
+    }
 }
 
 /// Counts the answers of Raft's core. Each also shows that its runtime serves tasks and timers.
@@ -109,7 +130,6 @@ async fn pulse(local: &LocalNode, pulses: &AtomicU64, interval: Duration) {
 
 struct Judge {
     local: Arc<LocalNode>,
-    probes: LivenessProbes,
     pulses: Arc<AtomicU64>,
     /// Of Raft's core, the proposals, the log's writes and the applied entries.
     progress: [Progress; 4],
@@ -117,11 +137,11 @@ struct Judge {
 }
 
 impl Judge {
-    fn new(local: Arc<LocalNode>, probes: LivenessProbes, pulses: Arc<AtomicU64>) -> Self {
-        Self { local, probes, pulses, progress: Default::default(), stalls: Stalls::default() }
+    fn new(local: Arc<LocalNode>, pulses: Arc<AtomicU64>) -> Self {
+        Self { local, pulses, progress: Default::default(), stalls: Stalls::default() }
     }
 
-    fn look(&mut self) {
+    fn look(&mut self, probes: &LivenessProbes) {
         let local = &*self.local;
         if local.stores.log.is_lost() {
             // Its writes wait on purpose, and the remedy for a hang would be a restart.
@@ -145,7 +165,7 @@ impl Judge {
             ("applying of log entries", applying),
         ];
         let own = own.into_iter().map(|(part, liveness)| Reading { number: 0, part, liveness });
-        let part = self.stalls.note(own.chain(self.probes.read()));
+        let part = self.stalls.note(own.chain(probes.read()));
         if local.elections.hangs.set_own(part.is_some()) {
             match part {
                 Some(part) => tracing::error!(part, "this node hangs: a part makes no progress"),

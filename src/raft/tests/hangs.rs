@@ -152,7 +152,6 @@ async fn a_leader_whose_runtime_hangs_tells_its_node_that_it_leads_no_more() {
     let [old, first, second] = cluster.by_role().await;
     let published = old.watch_status();
     wait("the published leadership", || published.borrow().is_leading()).await;
-    old.watch_for_hangs(LivenessProbes::default(), PATIENCE);
     let block = |_| {
         let (held, dropped) = std::sync::mpsc::channel::<()>();
         old.inner.runtime.spawn(async move { dropped.recv() });
@@ -160,6 +159,8 @@ async fn a_leader_whose_runtime_hangs_tells_its_node_that_it_leads_no_more() {
     };
     let blocked: Vec<_> = (0..old.inner.runtime.metrics().num_workers()).map(block).collect();
     wait("another leader", || is_leading(first) || is_leading(second)).await;
+    // The watch must not need the runtime to begin.
+    old.watch_for_hangs(LivenessProbes::default(), PATIENCE);
     wait("the published deposition", || !published.borrow().is_leading()).await;
     drop(blocked);
     for node in &cluster.nodes {
