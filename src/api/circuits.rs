@@ -190,6 +190,9 @@ pub struct AddCircuitRequest {
     /// The powers of tau (`.ptau`) that the key was made from. With them, the service checks the
     /// key's ceremony.
     pub ptau: Option<String>,
+    /// In place of files: another tag of this name, such as `age-check:v2`. The circuit gets its
+    /// files and its key, which are not checked again.
+    pub from: Option<String>,
     /// Whether the name moves to these files if another circuit has it. Open tasks finish with
     /// their own version.
     pub replace: Option<bool>,

@@ -45,7 +45,8 @@ enum CircuitCommand {
     #[command(
         after_help = "Examples:\n  zkpnet circuit add --name login --wasm circuit.wasm --zkey \
                       circuit.zkey\n  circom age.circom --r1cs --wasm --sym --prime bls12381 \
-                      -o build\n  zkpnet circuit add build --zkey age.zkey --replace"
+                      -o build\n  zkpnet circuit add build --zkey age.zkey --replace\n  zkpnet circuit add \
+                      --name age --from age:v2 --replace"
     )]
     Add(AddArgs),
     /// List the circuits
@@ -114,6 +115,10 @@ struct AddArgs {
     /// and all public signals in their order: `output:hash,public:root,path[20]`
     #[arg(long, value_name = "NAMES", value_delimiter = ',')]
     inputs: Vec<String>,
+    /// In place of files: another tag of this name, whose files and key need no second check
+    #[arg(long, value_name = "NAME:TAG", requires = "name")]
+    #[arg(conflicts_with_all = ["paths", "r1cs", "wasm", "sym", "zkey", "ptau", "inputs"])]
+    from: Option<String>,
     /// Move the name to these files, and keep no others; open tasks finish with their own version
     #[arg(long)]
     replace: bool,
@@ -205,11 +210,11 @@ fn add(args: &AddArgs) -> Result<Verdict, Failure> {
     let has_choice = args.check_inputs.is_some()
         || args.keep_inputs.is_some()
         || args.merge_equal_values.is_some();
-    if let Some(name) = args.name.as_ref().filter(|_| !has_files && has_choice) {
-        let files = CircuitFiles(named);
-        return args.service.at_leader(|client| add_files(args, name, &files, None, client));
-    }
-    let files = CircuitFiles(named).with(&args.paths).map_err(Failure::Usage)?;
+    let needs_none = args.from.is_some() || args.name.is_some() && has_choice;
+    let files = match CircuitFiles(named) {
+        none if needs_none && !has_files => none,
+        files => files.with(&args.paths).map_err(Failure::Usage)?,
+    };
     if let Some(generator) = files.forgotten_generator() {
         print_note(&format!(
             "without a .wasm, tasks need finished witnesses or a worker's witness program; \
@@ -252,6 +257,7 @@ fn add_files(
         sym: send(sym)?,
         zkey: send(zkey)?,
         ptau: send(ptau)?,
+        from: args.from.clone(),
         replace: args.replace.then_some(true),
         allow_test_key: args.allow_test_key.then_some(true),
         allow_bn254_parts: args.allow_bn254_parts.then_some(true),

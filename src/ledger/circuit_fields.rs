@@ -61,8 +61,7 @@ impl Ledger {
 
     /// The tenant's circuits with the same name, whatever their tags are.
     fn tags_of<'a>(&'a self, id: &'a CircuitId) -> impl Iterator<Item = &'a CircuitId> {
-        let has_name =
-            |other: &&CircuitId| other.as_str().split(':').next() == id.as_str().split(':').next();
+        let has_name = |other: &&CircuitId| other.has_name_of(id);
         // Ids with the same beginning are neighbours.
         let before =
             self.user_circuits.range::<CircuitId, _>((Bound::Unbounded, Bound::Excluded(id)));

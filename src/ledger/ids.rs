@@ -251,6 +251,12 @@ impl CircuitId {
         }
     }
 
+    /// Whether both are tags of one name.
+    #[must_use]
+    pub fn has_name_of(&self, other: &Self) -> bool {
+        self.as_str().split(':').next() == other.as_str().split(':').next()
+    }
+
     /// The name that the circuit's tenant uses.
     #[must_use]
     pub fn name(&self) -> &str {

@@ -68,20 +68,24 @@ pub(super) fn checked<T>(step: Step<T>) -> Result<T, Problem> {
 )]
 pub(crate) async fn add(call: Call, payload: Payload) -> ApiResult {
     let decode = move |body| decode_circuit(call.caller.tenant, body);
-    let Addition { id, files, choices } = call.read_json(payload, decode).await?;
+    let Addition { id, content, options } = call.read_json(payload, decode).await?;
     let (service, wait) = (&call.state.circuits, wait_for_check(&call.request, &call.limits));
-    if files.is_some() && choices.contains(&CircuitField::KeepInputs(true)) {
+    let has_files = !matches!(content, Content::Unchanged);
+    if has_files && options.choices.contains(&CircuitField::KeepInputs(true)) {
         service.require_other_tags_kept(&id)?;
     }
-    let replaces = files.as_ref().is_some_and(|(_, options)| options.replace);
+    let replaces = options.replace;
     let key_of = || call.state.raft.with_ledger(|ledger| Some(ledger.circuit(&id)?.verifying_key));
     let before = key_of();
-    let has_files = files.is_some();
-    let circuit = match files {
-        Some((new, options)) => checked(service.add(new, options, wait).await?)?,
-        None => {
+    let circuit = match content {
+        Content::Files(new) => checked(service.add(*new, options, wait).await?)?,
+        Content::OfTag(from) => {
+            let service = service.acting_for(Party::Tenant(id.tenant()));
+            service.add_from(&id, &from, &options).await?
+        }
+        Content::Unchanged => {
             let known = call.intake().circuit(&id, None).await?;
-            service.choose(&id, &choices).await?;
+            service.choose(&id, &options.choices).await?;
             known
         }
     };
@@ -98,9 +102,16 @@ pub(crate) async fn add(call: Call, payload: Payload) -> ApiResult {
 
 struct Addition {
     id: CircuitId,
-    /// `None` if only the choices change.
-    files: Option<(NewCircuit, AddOptions)>,
-    choices: Vec<CircuitField>,
+    content: Content,
+    options: AddOptions,
+}
+
+enum Content {
+    Files(Box<NewCircuit>),
+    /// That of another tag.
+    OfTag(CircuitId),
+    /// Only the choices change.
+    Unchanged,
 }
 
 fn decode_circuit(tenant: TenantId, body: Json) -> Result<Addition, FieldError> {
@@ -114,7 +125,7 @@ fn decode_circuit(tenant: TenantId, body: Json) -> Result<Addition, FieldError> 
         request.merge_equal_values.map(CircuitField::MergeEqualValues),
     ];
     let choices: Vec<_> = choices.into_iter().flatten().collect();
-    let AddCircuitRequest { name, r1cs, wasm, sym, zkey, ptau, .. } = request;
+    let AddCircuitRequest { name, r1cs, wasm, sym, zkey, ptau, from, .. } = request;
     let options = AddOptions {
         replace: request.replace == Some(true),
         allow_test_key: request.allow_test_key == Some(true),
@@ -139,8 +150,15 @@ fn decode_circuit(tenant: TenantId, body: Json) -> Result<Addition, FieldError> 
         return Err(FieldError::new("dev_key", "must be left out: the circuit has a `zkey`"));
     }
     let r1cs = digest("r1cs", r1cs)?.or(zkey);
-    if !choices.is_empty() && r1cs.or(wasm).or(sym).is_none() && options == AddOptions::default() {
-        return Ok(Addition { id, files: None, choices });
+    let has_files = r1cs.or(wasm).or(sym).is_some();
+    let has_only_choices = !choices.is_empty() && !has_files && options == AddOptions::default();
+    let options = AddOptions { choices, ..options };
+    if let Some(from) = from {
+        let content = other_tag(&id, &from, has_files || options.inputs.is_some())?;
+        return Ok(Addition { id, content, options });
+    }
+    if has_only_choices {
+        return Ok(Addition { id, content: Content::Unchanged, options });
     }
     let r1cs = r1cs.ok_or_else(|| FieldError::new("r1cs", "is missing, and so is `zkey`"))?;
     if options.inputs.is_some() && (wasm.is_some() || sym.is_some() && zkey != Some(r1cs)) {
@@ -148,8 +166,20 @@ fn decode_circuit(tenant: TenantId, body: Json) -> Result<Addition, FieldError> 
         return Err(FieldError::new("inputs", reason));
     }
     let new = NewCircuit { id: id.clone(), r1cs, wasm, sym, zkey, ptau };
-    let options = AddOptions { choices: choices.clone(), ..options };
-    Ok(Addition { id, files: Some((new, options)), choices })
+    Ok(Addition { id, content: Content::Files(Box::new(new)), options })
+}
+
+fn other_tag(id: &CircuitId, from: &str, has_files: bool) -> Result<Content, FieldError> {
+    let from = CircuitId::of_tenant(id.tenant(), from);
+    let from = from.map_err(|error| FieldError::new("from", error.to_string()))?;
+    if has_files {
+        return Err(FieldError::new("from", "must be left out: the request has files or inputs"));
+    }
+    // Another name would lack the owner's choices, such as that no inputs are kept.
+    if !from.has_name_of(id) {
+        return Err(FieldError::new("from", "must differ from `name` only in its tag"));
+    }
+    Ok(Content::OfTag(from))
 }
 
 fn check_inputs(names: Vec<String>) -> Result<InputList, FieldError> {

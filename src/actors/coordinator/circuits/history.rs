@@ -104,7 +104,7 @@ impl CircuitService {
 
     /// As with `circuit add`, no circuit gets a development key unasked. Only `zkpnet dev` takes
     /// one such key for another.
-    fn needs_consent(&self, key: &KeyLabel, present: Option<&KeyLabel>) -> bool {
+    pub(super) fn needs_consent(&self, key: &KeyLabel, present: Option<&KeyLabel>) -> bool {
         let is_dev = |key: &KeyLabel| &*key.origin == KeyOrigin::Dev.as_str();
         let is_as_good = self.is_for_development && present.is_none_or(is_dev);
         is_dev(key) && present != Some(key) && !is_as_good

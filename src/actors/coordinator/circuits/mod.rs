@@ -11,6 +11,7 @@ mod additions;
 mod built_ins;
 mod checker;
 mod checks;
+mod copies;
 mod costs;
 mod dev_keys;
 mod downloads;

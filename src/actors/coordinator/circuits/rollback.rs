@@ -6,8 +6,9 @@ use super::{CircuitError, CircuitService};
 use crate::coordinator::files::BucketLink;
 use crate::coordinator::raft_node::Consistency;
 use zkpnet_ledger::{
-    BlobId, Circuit, CircuitId, Command, KeptVersion, Ledger, Rollback, VersionName,
+    BlobId, Circuit, CircuitId, Command, Digest, KeptVersion, Ledger, Rollback, VersionName,
 };
+use zkpnet_store::Pin;
 
 pub struct GoBack {
     pub circuit: CircuitId,
@@ -32,14 +33,7 @@ impl CircuitService {
         let judged = judged.await.map_err(|error| CircuitError::TryAgain(error.to_string()))?;
         let Some((rollback, kept)) = judged.value? else { return Ok(()) };
         self.require_worker_for(&kept.circuit)?;
-        // A file that is gone must not stop a circuit that works. A bucket has them all, and a
-        // download from it could outlast the request.
-        let peers = self.blobs.peers();
-        if !peers.bucket().is_some_and(BucketLink::is_relied_on) {
-            for file in kept.digests() {
-                peers.obtain(BlobId::file(file)).await?;
-            }
-        }
+        let _pins = self.require_files(kept.digests().collect()).await?;
         let circuit = &request.circuit;
         let command = Command::RollBack(Box::new(Rollback { at: self.raft.now(), ..rollback }));
         let changed = || {
@@ -49,6 +43,19 @@ impl CircuitService {
         self.propose_or(command, circuit, changed).await?;
         tracing::info!(%circuit, version = %request.to, "a circuit went back to a kept version");
         Ok(())
+    }
+
+    /// A file that is gone must not stop a circuit that works. A bucket has them all, and a
+    /// download from it could outlast the request.
+    pub(super) async fn require_files(&self, files: Vec<Digest>) -> Result<Vec<Pin>, CircuitError> {
+        let peers = self.blobs.peers();
+        let mut pins = Vec::new();
+        if !peers.bucket().is_some_and(BucketLink::is_relied_on) {
+            for file in files {
+                pins.push(peers.obtain(BlobId::file(file)).await?);
+            }
+        }
+        Ok(pins)
     }
 
     /// The command and its version. `None` if the circuit has that version already.
