@@ -129,6 +129,13 @@ fn the_service_refuses_wrong_parts_unless_the_owner_insists_or_they_are_in_servi
     says(client, 1, &format!("{add} {key}"), &["400", "zkey: ", WRONG, ANYWAY]);
     assert_eq!(client.get("/api/v1/circuits/c").unwrap().status, 404);
     says(client, 1, &format!("{add} {hash}"), &["400", "BLS12-381: Poseidon.", ANYWAY]);
+    let stale = folder.path().join("stale.wasm");
+    let constant = scalar(&BigUint::parse_bytes(OF_POSEIDON, 16).unwrap());
+    std::fs::write(&stale, [&b"\0asm\x0a\x20"[..], &constant, &[0; 8]].concat()).unwrap();
+    for clean in ["../ceremony/bls12381.r1cs", "../ceremony/bls12381.zkey"] {
+        let line = format!("{add} {clean} {}", word(&stale));
+        says(client, 1, &line, &["400", "wasm: ", "BLS12-381: Poseidon.", ANYWAY]);
+    }
     let said = says(client, 0, &format!("{add}:stays {stays}"), &[UNSAFE]);
     assert_eq!(said.matches("BN254").count(), 1, "{said}");
     assert!(!says(client, 0, "circuit show c:stays", &[]).contains("BN254"));
