@@ -58,8 +58,8 @@ if [ "${*: -1}" = solc ]; then
 fi
 # Without it, the tests named with_circom would be skipped.
 if [ "$1" = scripts/test.sh ]; then
-    download circom https://github.com/iden3/circom/releases/download/v2.2.3/circom-linux-amd64 \
-        85342c7ff332d948df7c0c50ecf201e6129349aef550ce873f3c811b79fe53a3
+    [ -x target/peers/bin/circom ] || tests/peers/install.sh
+    ln -s "$PWD/target/peers/bin/circom" "$tools/bin/circom"
 fi
 
 # The steps that prune and save the caches do not run as root.

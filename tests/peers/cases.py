@@ -192,7 +192,7 @@ def phase_2(curve: Curve) -> Iterator[Case]:
         # snarkjs ignores an option that it does not know.
         f"{zkey} bellman contribute {curve.name} circuit.mpcparams response.mpcparams -e=a --unchecked",
         random=("response.mpcparams",),
-        then=(f"{zkey} import bellman 1.zkey response.mpcparams out.zkey", f"{VERIFY_ZKEY} out.zkey"),
+        then=(f"{zkey} import bellman 1.zkey response.mpcparams out.zkey", f"{VERIFY_ZKEY} out.zkey --allow-test-key"),
     )
     yield kept("zkey import bellman", f"{zkey} import bellman 1.zkey response.mpcparams bellman.zkey -n=Ben")
     yield kept("zkey beacon", f"{zkey} beacon 1.zkey circuit_final.zkey {BEACON} 10 -n=Beacon", prints=HASHES)

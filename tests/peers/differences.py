@@ -21,6 +21,9 @@ DIFFERENCES: dict[str, dict[str, str]] = {
         "groth16 prove: no contribution": REFUSED,
         "prover: no contribution": REFUSED,
     },
+    "A key from bellman's format needs it too, because that format drops a point that would show an attack.": {
+        "zkey verify: bellman": REFUSED,
+    },
     "A secret is used only on a key that follows from its circuit, because a planted point would let its sender forge proofs.": {
         "zkey contribute: no circuit": REFUSED,
         "zkey contribute: swapped": REFUSED,
@@ -62,6 +65,10 @@ DIFFERENCES: dict[str, dict[str, str]] = {
     "An unknown option is an error, because snarkjs would silently ignore a misspelt --expect or --entropy.": {
         "snarkjs: unknown option": USAGE,
     },
+    "A wrong value of an argument is wrong usage, like a wrong number of arguments.": {
+        **{f"powersoftau new: {fault}": USAGE for fault in ("power 0", "power 29", "curve")},
+        "powersoftau beacon: no hex": USAGE,
+    },
     # We do not copy the peers' bugs.
     "A command that fails writes nothing. snarkjs leaves an incomplete file.": {
         **{
@@ -97,6 +104,8 @@ DIFFERENCES: dict[str, dict[str, str]] = {
         "verifier: proof without a protocol": ACCEPTED,
         "verifier: proof of another protocol": ACCEPTED,
         "verifier: key without nPublic": ACCEPTED,
+        "verifier: z as a number": ACCEPTED,
+        "verifier: key with a Jacobian point": ACCEPTED,
     },
     "JSON can begin with a byte order mark, as PowerShell writes it, and end in NUL bytes, as older rapidsnarks wrote it.": {
         "wtns calculate: byte order mark": ACCEPTED,

@@ -422,9 +422,12 @@ fn the_workflows_only_call_cargo_gh_and_our_scripts_and_publish_last() {
         commands,
         [
             "scripts/ci/on-github.sh scripts/test.sh",
+            "tests/peers/install.sh",
             "scripts/ci/on-github.sh scripts/test.sh --long ${{ matrix.part }}",
+            "tests/peers/install.sh --latest",
+            "scripts/ci/on-github.sh scripts/test.sh --long peers",
             "scripts/ci/on-github.sh cargo build --release --locked",
-            "cargo install --locked --git https://github.com/iden3/circom --tag v2.2.3 circom",
+            ". tests/peers/versions.env && cargo install --locked --git https://github.com/iden3/circom --tag \"v$CIRCOM\" circom",
             "benches/features/run.py --zkpnet target/release/zkpnet | tee -a \"$GITHUB_STEP_SUMMARY\"",
             "scripts/ci/on-github.sh cargo --version",
             "cargo run -- demo",
