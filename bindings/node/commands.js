@@ -36,6 +36,15 @@ function refused(result, reason) {
 /** @type {(result: import("./runner.js").Result) => string | undefined} */
 const reasonOf = ({ lines }) => lines.at(-1)?.[1];
 
+/** @type {(result: import("./runner.js").Result) => boolean} */
+const verdict = (result) => result.isDone || refused(false, reasonOf(result));
+
+/** @type {(value: unknown) => string | undefined} */
+const optional = (value) => (value ? `${value}` : undefined);
+
+/** @type {(entropy: unknown) => string} As text, a Buffer would lose about half of its bytes. */
+const entropyOf = (entropy) => (Buffer.isBuffer(entropy) ? entropy.toString("hex") : optional(entropy) ?? "");
+
 /** @type {(run: Run, kind: "r1cs" | "ptau" | "zkey", file: unknown, options: unknown[]) => Promise<unknown>} */
 async function exportJson(run, kind, file, options) {
   const result = await run({ inputs: { [kind]: file } }, options, (command, inputs) => command.exportJson(kind, inputs[kind]));
@@ -50,15 +59,11 @@ async function exportJson(run, kind, file, options) {
  * @returns {Pick<Api["zKey"], "contribute" | "beacon" | "exportJson">}
  */
 function phaseOf(run, kind) {
-  /** @type {(value: unknown) => string | undefined} */
-  const optional = (value) => (value ? `${value}` : undefined);
   return {
     exportJson: (file, ...options) => exportJson(run, kind, file, options),
     async contribute(old, output, name, entropy, ...options) {
-      // As text, a Buffer would lose about half of its bytes.
-      const text = Buffer.isBuffer(entropy) ? entropy.toString("hex") : optional(entropy) ?? "";
       const { hash } = await run({ inputs: { [kind]: old }, output }, options, (command, inputs, to) =>
-        command.contribute(kind === "zkey", inputs[kind], to, optional(name), text));
+        command.contribute(kind === "zkey", inputs[kind], to, optional(name), entropyOf(entropy)));
       return hash;
     },
     async beacon(old, output, name, value, exponent, ...options) {
@@ -71,6 +76,40 @@ function phaseOf(run, kind) {
         loggerIn(options)?.error?.(error.message);
         return refused(/** @type {const} */ (false), error.message);
       }
+    },
+  };
+}
+
+/**
+ * The steps for contributors with other programs: challenges, and bellman's format.
+ *
+ * @param {Run} run
+ * @returns {{ [Group in "zKey" | "powersOfTau"]: Partial<Api[Group]> }}
+ */
+function exchangesOf(run) {
+  /** @type {(isKey: boolean) => Api["zKey"]["bellmanContribute"]} */
+  const respond = (isKey) => async (curve, challenge, output, entropy, ...options) =>
+    (await run({ inputs: { challenge }, output }, options, (command, { challenge }, to) =>
+      command.respond(isKey, String(curve?.name), challenge, to, entropyOf(entropy)))).hash;
+  return {
+    zKey: {
+      async exportBellman(zkey, output, ...options) {
+        await run({ inputs: { zkey }, output }, options, (command, { zkey }, to) => command.exportExchange(true, zkey, to));
+      },
+      bellmanContribute: respond(true),
+      importBellman: (zkey, response, output, name, ...options) =>
+        run({ inputs: { zkey, response }, output }, options, (command, { zkey, response }, to) =>
+          command.importBellman(zkey, response, to, optional(name))).then(verdict),
+    },
+    powersOfTau: {
+      exportChallenge: async (ptau, output, ...options) =>
+        (await run({ inputs: { ptau }, output }, options, (command, { ptau }, to) => command.exportExchange(false, ptau, to))).hash,
+      async challengeContribute(...given) {
+        await respond(false)(...given);
+      },
+      importResponse: async (ptau, response, output, name, hasPoints, ...options) =>
+        (await run({ inputs: { ptau, response }, output }, options, (command, { ptau, response }, to) =>
+          command.importResponse(ptau, response, to, optional(name), Boolean(hasPoints)))).hash,
     },
   };
 }
@@ -105,13 +144,17 @@ async function infoOf({ curve: name, ...sizes }, exportNow) {
  */
 function commandsOf(addon) {
   const run = runnerOf(addon);
-  /** @type {(result: import("./runner.js").Result) => boolean} */
-  const verdict = (result) => result.isDone || refused(false, reasonOf(result));
+  const exchanges = exchangesOf(run);
+  /** @type {Api["powersOfTau"]["preparePhase2"]} */
+  const preparePhase2 = async (ptau, output, ...options) => {
+    await run({ inputs: { ptau }, output }, options, (command, { ptau }, to) => command.preparePowers(ptau, to));
+  };
   return {
     ownContract: async (zkey, ...options) =>
       textOf((await run({ inputs: { zkey } }, options, (command, { zkey }) => command.contract(zkey))).output),
     zKey: {
       ...phaseOf(run, "zkey"),
+      ...exchanges.zKey,
       async newZKey(r1cs, ptau, output, ...options) {
         const result = await run({ inputs: { r1cs, ptau }, output }, options, (command, { r1cs, ptau }, to) => command.newKey(r1cs, ptau, to));
         return result.isDone ? result.hash : refused(/** @type {const} */ (-1), reasonOf(result));
@@ -129,11 +172,13 @@ function commandsOf(addon) {
     },
     powersOfTau: {
       ...phaseOf(run, "ptau"),
+      ...exchanges.powersOfTau,
       newAccumulator: async (curve, power, output, ...options) =>
         (await run({ inputs: {}, output }, options, (command, _, to) => command.newPowers(String(curve?.name), String(power), to))).hash,
-      async preparePhase2(ptau, output, ...options) {
-        await run({ inputs: { ptau }, output }, options, (command, { ptau }, to) => command.preparePowers(ptau, to));
-      },
+      preparePhase2,
+      convert: preparePhase2,
+      truncate: (ptau, prefix, ...options) =>
+        run({ inputs: { ptau } }, options, (command, { ptau }) => command.truncatePowers(ptau, String(prefix))).then(verdict),
       verify: (ptau, ...options) => run({ inputs: { ptau } }, options, (command, { ptau }) => command.verifyPowers(ptau)).then(verdict),
     },
     r1cs: {

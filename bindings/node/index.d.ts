@@ -122,10 +122,9 @@ export const zKey: Phase & {
   exportSolidityVerifier(zkey: AnyFile, templates?: Untyped, ...options: Option[]): Promise<string>;
   /** As `verifyFromR1cs`, but it trusts the key before the first contribution, and warns of that. */
   verifyFromInit(initial: AnyFile, ptau: AnyFile, zkey: AnyFile, ...options: Option[]): Promise<boolean>;
-  /** This and the next two need `snarkjs-original`. */
-  exportBellman(zkey: AnyFile, challenge: AnyFile, logger?: Untyped): Promise<void>;
-  bellmanContribute(curve: Untyped, challenge: AnyFile, response: AnyFile, entropy?: Untyped, logger?: Untyped): Promise<Uint8Array>;
-  importBellman(from: AnyFile, response: AnyFile, to: AnyFile, name?: string, logger?: Untyped): Promise<boolean>;
+  exportBellman(zkey: AnyFile, challenge: AnyFile, ...options: Option[]): Promise<void>;
+  bellmanContribute(curve: Untyped, challenge: AnyFile, response: AnyFile, entropy?: Untyped, ...options: Option[]): Promise<Uint8Array>;
+  importBellman(from: AnyFile, response: AnyFile, to: AnyFile, name?: string, ...options: Option[]): Promise<boolean>;
 };
 
 export const powersOfTau: Phase & {
@@ -133,12 +132,11 @@ export const powersOfTau: Phase & {
   newAccumulator(curve: Untyped, power: number, output: AnyFile, ...options: Option[]): Promise<Uint8Array>;
   preparePhase2(from: AnyFile, to: AnyFile, ...options: Option[]): Promise<void>;
   verify(ptau: AnyFile, ...options: Option[]): Promise<boolean>;
-  /** This and the next four need `snarkjs-original`. */
-  exportChallenge(ptau: AnyFile, challenge: AnyFile, logger?: Untyped): Promise<Uint8Array>;
-  challengeContribute(curve: Untyped, challenge: AnyFile, response: AnyFile, entropy?: Untyped, logger?: Untyped): Promise<void>;
-  importResponse(from: AnyFile, response: AnyFile, to: AnyFile, name?: string, withPoints?: Untyped, logger?: Untyped): Promise<Uint8Array>;
-  convert(from: AnyFile, to: AnyFile, logger?: Untyped): Promise<void>;
-  truncate(ptau: AnyFile, prefix: Untyped, logger?: Untyped): Promise<boolean>;
+  exportChallenge(ptau: AnyFile, challenge: AnyFile, ...options: Option[]): Promise<Uint8Array>;
+  challengeContribute(curve: Untyped, challenge: AnyFile, response: AnyFile, entropy?: Untyped, ...options: Option[]): Promise<void>;
+  importResponse(from: AnyFile, response: AnyFile, to: AnyFile, name?: string, withPoints?: Untyped, ...options: Option[]): Promise<Uint8Array>;
+  convert(from: AnyFile, to: AnyFile, ...options: Option[]): Promise<void>;
+  truncate(ptau: AnyFile, prefix: Untyped, ...options: Option[]): Promise<boolean>;
 };
 
 export interface R1CSInfoType extends

@@ -34,16 +34,16 @@ function findOriginal() {
 
 /**
  * @param {string} reason Why it is needed.
- * @param {boolean} verifies Before 0.8, its verifiers and contracts accept several forms of one public signal.
+ * @param {boolean} needsRecent Before 0.8, its verifiers and contracts accept several forms of one public signal.
  * @returns {string} Its folder.
  */
-function needOriginal(reason, verifies) {
+function needOriginal(reason, needsRecent) {
   const folder = findOriginal();
-  if (folder !== undefined && !(verifies && isOlder(folder, "0.8"))) return folder;
+  if (folder !== undefined && !(needsRecent && isOlder(folder, "0.8"))) return folder;
   const lines = [
     // These remedies are for users without snarkjs.
     `${reason.replace(/(; leave out the|: make a key with) .*|\.$/, "")}.`,
-    `Install snarkjs${verifies ? " 0.8 or newer" : ""} under a second name, and zkpnet passes this on to it.`,
+    `Install snarkjs${needsRecent ? " 0.8 or newer" : ""} under a second name, and zkpnet passes this on to it.`,
     "zkpnet's manual has the steps for Yarn, pnpm and Bun, in docs/node-install.md. With npm, run:",
     "  npm install snarkjs-original@npm:snarkjs && npm ci",
     "For a global command, run:",

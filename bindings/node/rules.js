@@ -9,9 +9,9 @@ const { needOriginal } = require("./original.js");
  *   opinion: snarkjs would, for example, make a key that ignores custom gates.
  * - `check`: as `setup`, and only if test keys are allowed.
  * - `any`: whenever we lack the function, or cannot use this kind of file.
- * - `verifier`: as `any`, but only to 0.8 or newer. It covers verifiers, contracts and their calls.
+ * - `recent`: as `any`, but only to 0.8 or newer. It covers PLONK, FFLONK, contracts and their calls.
  *
- * @typedef {"never" | "setup" | "check" | "any" | "verifier"} Rule
+ * @typedef {"never" | "setup" | "check" | "any" | "recent"} Rule
  */
 
 /** @type {Record<string, [rule: Rule, ...spellings: string[]]>} Each function, its rule, and the spellings of its command. */
@@ -19,7 +19,7 @@ const RULES = {
   "groth16.fullProve": ["never", "groth16 fullprove", "g16f", "g16i"],
   "groth16.prove": ["never", "groth16 prove", "g16p", "zpw", "zksnark proof", "proof"],
   "groth16.verify": ["never", "groth16 verify", "g16v", "verify"],
-  "groth16.exportSolidityCallData": ["verifier", "zkey export soliditycalldata", "zkesc", "generatecall"],
+  "groth16.exportSolidityCallData": ["recent", "zkey export soliditycalldata", "zkesc", "generatecall"],
   "zKey.verifyFromInit": ["check", "zkey verify init", "zkvi"],
   "zKey.verifyFromR1cs": ["check", "zkey verify", "zkv", "zkvr"],
   "powersOfTau.verify": ["check", "powersoftau verify", "ptv"],
@@ -40,7 +40,7 @@ const RULES = {
   "zKey.bellmanContribute": ["setup", "zkey bellman contribute", "zkbc"],
   "zKey.importBellman": ["setup", "zkey import bellman", "zkib"],
   "zKey.exportVerificationKey": ["any", "zkey export verificationkey", "zkev"],
-  "zKey.exportSolidityVerifier": ["verifier", "zkey export solidityverifier", "zkesv", "generateverifier"],
+  "zKey.exportSolidityVerifier": ["recent", "zkey export solidityverifier", "zkesv", "generateverifier"],
   "zKey.exportJson": ["any", "zkey export json", "zkej"],
   "r1cs.info": ["any", "r1cs info", "ri", "info"],
   "r1cs.print": ["any", "r1cs print", "rp", "print"],
@@ -49,17 +49,17 @@ const RULES = {
   "wtns.debug": ["any", "wtns debug", "wd"],
   "wtns.exportJson": ["any", "wtns export json", "wej"],
   "wtns.check": ["any", "wtns check", "wchk"],
-  "plonk.setup": ["any", "plonk setup", "pks"],
-  "plonk.prove": ["any", "plonk prove", "pkp"],
-  "plonk.fullProve": ["any", "plonk fullprove", "pkf"],
-  "plonk.verify": ["verifier", "plonk verify", "pkv"],
-  "plonk.exportSolidityCallData": ["verifier"],
-  "fflonk.setup": ["any", "fflonk setup", "ffs"],
-  "fflonk.prove": ["any", "fflonk prove", "ffp"],
-  "fflonk.fullProve": ["any", "fflonk fullprove", "fff"],
-  "fflonk.verify": ["verifier", "fflonk verify", "ffv"],
-  "fflonk.exportSolidityCallData": ["verifier"],
-  "fflonk.exportSolidityVerifier": ["verifier"],
+  "plonk.setup": ["recent", "plonk setup", "pks"],
+  "plonk.prove": ["recent", "plonk prove", "pkp"],
+  "plonk.fullProve": ["recent", "plonk fullprove", "pkf"],
+  "plonk.verify": ["recent", "plonk verify", "pkv"],
+  "plonk.exportSolidityCallData": ["recent"],
+  "fflonk.setup": ["recent", "fflonk setup", "ffs"],
+  "fflonk.prove": ["recent", "fflonk prove", "ffp"],
+  "fflonk.fullProve": ["recent", "fflonk fullprove", "fff"],
+  "fflonk.verify": ["recent", "fflonk verify", "ffv"],
+  "fflonk.exportSolidityCallData": ["recent"],
+  "fflonk.exportSolidityVerifier": ["recent"],
   "file.info": ["any", "file info", "fi"],
 };
 
@@ -85,13 +85,13 @@ function findCommand(words) {
  */
 function isPassedOn(name, isLacking) {
   const [rule] = RULES[name];
-  return rule !== "never" && (isLacking || rule === "any" || rule === "verifier");
+  return rule !== "never" && (isLacking || rule === "any" || rule === "recent");
 }
 
 /** @type {(name: string) => boolean} Whether snarkjs may run this only if test keys are allowed. */
 const isWeakCheck = (name) => RULES[name][0] === "check";
 
 /** @type {(name: string, reason: string) => string} The folder of a snarkjs that may run this. Throws if there is none. */
-const originalFor = (name, reason) => needOriginal(reason, RULES[name][0] === "verifier");
+const originalFor = (name, reason) => needOriginal(reason, RULES[name][0] === "recent");
 
 module.exports = { findCommand, isPassedOn, isWeakCheck, originalFor };

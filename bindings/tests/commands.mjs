@@ -76,6 +76,31 @@ test("contributions make a key that needs no setting, and are logged without the
   assert.doesNotMatch(logger.text, /secret|`zkpnet |--r1cs/);
 });
 
+test("a contributor can work on a challenge, or on a key in bellman's format", async (t) => {
+  const { mock } = t.mock.method(console, "warn", () => {});
+  const curve = await curves.getCurveFromName("bn128");
+  const [powers, challenge, response, key, imported] = Array.from({ length: 5 }, () => mem());
+  const first = await powersOfTau.newAccumulator(curve, 4, powers);
+  assert.deepEqual(await powersOfTau.exportChallenge(powers, challenge), first);
+  await powersOfTau.challengeContribute(curve, challenge, response, "noise");
+  const next = await powersOfTau.importResponse(powers, response, powers, "Ann", true);
+  assert.deepEqual(await powersOfTau.exportChallenge(powers, "next.challenge"), next);
+  await powersOfTau.convert(powers, powers);
+  assert.equal(await powersOfTau.truncate(powers, "cut-"), true);
+  assert.equal(await powersOfTau.verify("cut-03.ptau"), true);
+
+  await zKey.newZKey(R1CS, powers, key);
+  await zKey.exportBellman(key, challenge);
+  assert.equal((await zKey.bellmanContribute(curve, challenge, response, "noise")).length, 64);
+  assert.equal(await zKey.importBellman(ZKEY, response, imported), false);
+  assert.match(mock.calls.at(-1).arguments[0], /is for another circuit/);
+  assert.equal(await zKey.importBellman(key, response, imported, "Ben"), true);
+  await assert.rejects(zKey.verifyFromR1cs(R1CS, powers, imported), { code: "ZKPNET_TEST_KEY", message: /spare point/ });
+  configure({ allowTestKeys: true });
+  t.after(() => configure({ allowTestKeys: undefined }));
+  assert.equal(await zKey.verifyFromR1cs(R1CS, powers, imported), true);
+});
+
 test("a coordinator checks a contribution against the first key, and is told that it trusts that", async (t) => {
   const [{ mock }, first, key, warnings] = [t.mock.method(console, "warn", () => {}), mem(), mem(), []];
   const logger = { warn: (line) => warnings.push(line) };
@@ -86,7 +111,7 @@ test("a coordinator checks a contribution against the first key, and is told tha
   assert.equal(await zKey.verifyFromInit(first, PTAU, key, logger), true);
   assert.equal(await zKey.verifyFromInit(first, PTAU, key), true);
   for (const line of [...warnings, mock.calls[0].arguments[0]]) assert.match(line, /This check trusts the first key in memory/);
-  assert.equal(await zKey.verifyFromInit(first, PTAU, "ceremony/bn128-bellman.zkey"), false);
+  assert.equal(await zKey.verifyFromInit(first, PTAU, age("circuit.zkey")), false);
   await assert.rejects(zKey.verifyFromInit(first, PTAU, first), { code: "ZKPNET_TEST_KEY" });
 });
 

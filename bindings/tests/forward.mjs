@@ -51,7 +51,7 @@ test("functions and files that we lack are passed on, with their arguments and r
   const calls = install(t);
   const cases = [
     ["plonk.prove", "a", "b", console],
-    ["zKey.exportBellman", "a", "b"],
+    ["r1cs.print", "a", "b"],
     ["zKey.exportVerificationKey", "plonk.zkey"],
     ["zKey.exportSolidityVerifier", "plonk.zkey", { plonk: "own" }],
     ["wtns.exportJson", "bad/other_prime.wtns"],
@@ -207,12 +207,12 @@ test("an old snarkjs writes the exports for its scripts, and verifies nothing", 
   assert.match(command("zkesv plonk.zkey"), /^99 .*0\.8 or newer/s);
 });
 
-test("snarkjs 0.7.6 verifies nothing, and writes no contract or call", async (t) => {
+test("snarkjs 0.7.6 gets no PLONK, and writes no contract or call", async (t) => {
   const calls = install(t, "0.7.6");
-  for (const line of ["-v Plonk Verify", "ffv", "zkesv plonk.zkey", `zkesc ${age("public.json")} plonk.json`]) {
+  for (const line of ["-v Plonk Verify", "pks", "ffv", "zkesv plonk.zkey", `zkesc ${age("public.json")} plonk.json`]) {
     assert.match(command(line), /^99 .*0\.8 or newer/s, line);
   }
-  for (const call of [plonk.verify, plonk.exportSolidityCallData, fflonk.verify, fflonk.exportSolidityCallData, fflonk.exportSolidityVerifier]) {
+  for (const call of [plonk, fflonk].flatMap(Object.values)) {
     assert.throws(() => call(), /0\.8 or newer/);
   }
   await assert.rejects(zKey.exportSolidityVerifier("plonk.zkey"), /0\.8 or newer/);

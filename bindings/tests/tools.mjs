@@ -38,7 +38,7 @@ for (const [bundler, words] of Object.entries(BUNDLERS)) {
     const app = `${root}/${bundler}`;
     copyPackage(`${app}/node_modules/snarkjs`, `zkpnet-${process.arch === "x64" ? "linux" : "linux-arm64"}.node`);
     write(app, {
-      "node_modules/snarkjs-original/package.json": { name: "snarkjs", version: "0.7.6", main: "build/main.cjs" },
+      "node_modules/snarkjs-original/package.json": { name: "snarkjs", version: "0.8.1", main: "build/main.cjs" },
       "node_modules/snarkjs-original/build/main.cjs": 'exports.plonk = { setup: async () => "passed on" };',
       "route.js": `const { engine, plonk } = require("snarkjs");
         engine().then(async ({ name, reason }) => console.log(name, reason ?? await plonk.setup()));`,

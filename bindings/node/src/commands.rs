@@ -112,6 +112,77 @@ impl Command {
         })
     }
 
+    #[napi]
+    pub fn truncate_powers<'e>(
+        &self,
+        env: &'e Env,
+        ptau: Either<String, &mut Bytes>,
+        prefix: String,
+    ) -> Result<Object<'e>> {
+        let ptau = input("ptau", ptau);
+        self.start(env, move |call| call.truncate_powers(&ptau, &prefix))
+    }
+
+    #[napi]
+    pub fn export_exchange<'e>(
+        &self,
+        env: &'e Env,
+        is_key: bool,
+        old: Either<String, &mut Bytes>,
+        to: Option<String>,
+    ) -> Result<Object<'e>> {
+        let (phase, old) = phase_of(is_key, old);
+        self.write(env, to, move |call, to| call.export_exchange(phase, &old, to))
+    }
+
+    #[napi]
+    pub fn respond<'e>(
+        &self,
+        env: &'e Env,
+        is_key: bool,
+        curve: String,
+        challenge: Either<String, &mut Bytes>,
+        to: Option<String>,
+        entropy: String,
+    ) -> Result<Object<'e>> {
+        let phase = if is_key { Phase::Key } else { Phase::Powers };
+        let old = input("challenge", challenge);
+        self.write(env, to, move |call, to| {
+            call.respond(phase, &curve, &old, to, entropy.as_bytes())
+        })
+    }
+
+    #[napi]
+    pub fn import_response<'e>(
+        &self,
+        env: &'e Env,
+        ptau: Either<String, &mut Bytes>,
+        response: Either<String, &mut Bytes>,
+        to: Option<String>,
+        name: Option<String>,
+        has_points: bool,
+    ) -> Result<Object<'e>> {
+        let files = [input("ptau", ptau), input("response", response)];
+        self.write(env, to, move |call, to| {
+            call.import_response(files.each_ref(), to, name.as_deref(), has_points)
+        })
+    }
+
+    #[napi]
+    pub fn import_bellman<'e>(
+        &self,
+        env: &'e Env,
+        zkey: Either<String, &mut Bytes>,
+        response: Either<String, &mut Bytes>,
+        to: Option<String>,
+        name: Option<String>,
+    ) -> Result<Object<'e>> {
+        let files = [input("zkey", zkey), input("response", response)];
+        self.write(env, to, move |call, to| {
+            call.import_bellman(files.each_ref(), to, name.as_deref())
+        })
+    }
+
     /// `basis` is the first key, or else the constraints.
     #[napi]
     pub fn verify_key<'e>(

@@ -15,6 +15,7 @@ use zkpnet_groth16_core::{LoadError, TestKeys, Verifier, prepared};
 
 use crate::phase1::bounded_check;
 use crate::phase2::transcript::{Claimed, Secrecy, claimed};
+use crate::phase2::verify::CheckedPowers;
 use crate::phase2::{first_key, reused_secrets, verify};
 use crate::ptau::{Powers, PowersFile, Spare};
 use crate::{Setup, SetupError};
@@ -33,6 +34,7 @@ pub struct KeyCheck<'a> {
     watch: Watch<'a>,
     /// The number of constraints, once the lists of the key have passed.
     constraints: Option<usize>,
+    powers: Option<&'a mut CheckedPowers>,
 }
 
 /// A key that has passed all checks.
@@ -69,7 +71,15 @@ impl<'a> KeyCheck<'a> {
             compare_sizes(file.header(), &r1cs)?;
         }
         watch.progress.expect(points_to_check(&mut file)?);
-        Ok(Self { source, file, watch, constraints: None })
+        Ok(Self { source, file, watch, constraints: None, powers: None })
+    }
+
+    /// Shares the check of the powers with other keys. All of them must get the same opened file,
+    /// whose bytes cannot change.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn sharing(self, powers: &'a mut CheckedPowers) -> Self {
+        Self { powers: Some(powers), ..self }
     }
 
     /// Makes those checks of [`Self::setup`] whose time does not depend on the size of the circuit.
@@ -146,7 +156,7 @@ impl<'a> KeyCheck<'a> {
     }
 
     /// As [`Self::setup`], except for what `test_keys` admits. A key before its first contribution
-    /// is a test key.
+    /// is a test key. `test_keys` also admits a spare point of zero.
     ///
     /// # Errors
     /// As [`Self::setup`].
@@ -220,7 +230,9 @@ impl<'a> KeyCheck<'a> {
             }
             None => {
                 let source = self.source.as_mut().ok_or(SetupError::NoConstraints)?;
-                verify::check(source, file, ptau, &claimed, self.watch)?
+                let mut own = CheckedPowers::default();
+                let checked = self.powers.as_deref_mut().unwrap_or(&mut own);
+                verify::check(source, file, ptau, &claimed, checked, self.watch)?
             }
         };
         let Claimed { vk, powers, setup } = claimed;
@@ -240,8 +252,8 @@ impl<'a> KeyCheck<'a> {
         }
         self.watch.progress.enter(KeygenPhase::Finished);
         match spare {
-            Spare::Intact => Ok(setup),
-            Spare::Zero => Err(SetupError::SpareIsZero),
+            Spare::Zero if secrecy.powers == TestKeys::Refuse => Err(SetupError::SpareIsZero),
+            Spare::Zero | Spare::Intact => Ok(setup),
         }
     }
 }

@@ -37,6 +37,8 @@ pub use self::exchange_steps::Challenge;
 pub use self::key_check::{CheckedKey, KeyCheck, verify_setup};
 pub use self::phase1::bounded_check::check_beacon_work;
 pub use self::phase2::transcript::{Contribution, Setup};
+#[doc(hidden)]
+pub use self::phase2::verify::CheckedPowers;
 pub use self::tip::Tip;
 
 /// How often the values of all beacons of a phase may be hashed together. This takes seconds. Usual

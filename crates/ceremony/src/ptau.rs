@@ -39,6 +39,7 @@ const QUOTIENTS: usize = 256;
 const WEIGHTED_LEN: usize = 1 << 16;
 
 /// The secrets of the first phase, times the generators.
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Powers<E: Engine> {
     pub(crate) alpha1: E::G1Affine,
     pub(crate) beta1: E::G1Affine,
@@ -118,6 +119,10 @@ impl<E: Engine> Powers<E> {
             domain,
             test_keys,
         })
+    }
+
+    pub(crate) const fn domain(&self) -> usize {
+        self.domain
     }
 
     /// The points that [`Self::check`] counts as progress.

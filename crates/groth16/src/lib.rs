@@ -19,6 +19,8 @@ pub use zkpnet_groth16_core::{KeygenPhase, KeygenProgress, KeygenStatus, PhaseTi
 /// A [`Prover`](circom::Prover) loads a `.zkey`, with or without its `.r1cs`, and turns witnesses
 /// into proofs. [`KeyCheck`](circom::KeyCheck) verifies a key and its ceremony with little memory.
 pub mod circom {
+    #[doc(hidden)]
+    pub use zkpnet_ceremony::CheckedPowers;
     pub use zkpnet_ceremony::{
         CheckedKey, Contribution, KeyCheck, Setup, SetupError, check_beacon_work, verify_setup,
     };

@@ -5,7 +5,8 @@ use crate::ceremony::contributor::{Participant, check_memory_lock};
 use crate::ceremony::input_check::InputCheck;
 pub use crate::ceremony::keys::Basis;
 use crate::ceremony::keys::{self, Origin};
-use crate::ceremony::{beacon_value, curve, powers};
+use crate::ceremony::shared_powers::SharedPowers;
+use crate::ceremony::{beacon_value, bellman, challenges, curve, powers};
 use crate::code::{code_of, is_of_ceremony};
 use crate::console::Console;
 pub use crate::console::Line;
@@ -18,7 +19,7 @@ use std::fmt::Display;
 use std::ops::RangeInclusive;
 use std::path::Path;
 use std::str::FromStr;
-use zkpnet_circom::{Beacon, POWER_MAX};
+use zkpnet_circom::{Beacon, Curve, POWER_MAX};
 use zkpnet_export::evm::Interface;
 use zkpnet_groth16::circom::steps::{Contributor, Secret, StepError};
 use zkpnet_groth16::circom::{SetupError, TestKeys};
@@ -59,7 +60,7 @@ impl Call {
 
     /// The curve and the power are texts, because they come from JavaScript unchecked.
     pub fn new_powers(mut self, name: &str, power: &str, to: Option<&Path>) -> Outcome {
-        let curve = curve(name).map_err(|reason| invalid("the curve", name, reason))?;
+        let curve = curve_called(name)?;
         let power = number("the power", power, 1..=POWER_MAX)?;
         let made = powers::new(curve, power, target(to, &mut self.output), &self.console);
         self.report(made.map(Vec::from), is_unsuitable)
@@ -90,10 +91,7 @@ impl Call {
         name: Option<&str>,
         entropy: &[u8],
     ) -> Outcome {
-        let unlocked = check_memory_lock(false)
-            .map_err(|error| Error::Coded(Code::FAILED, in_words(&error)))?;
-        let by = Contributor { name, secret: Secret::Random(entropy) };
-        self.add(phase, old, to, Participant { by, unlocked })
+        self.add(phase, old, to, participant(name, entropy)?)
     }
 
     pub fn beacon(
@@ -122,8 +120,73 @@ impl Call {
         self.report(made.map(Vec::from), is_unsuitable)
     }
 
+    /// The path of each copy begins with `prefix`.
+    pub fn truncate_powers(self, ptau: &Input, prefix: &str) -> Outcome {
+        let made = powers::truncate(ptau, prefix.as_ref(), &self.console);
+        self.report(made.map(no_hash), is_unsuitable)
+    }
+
+    /// Writes a challenge, or a key in bellman's format.
+    pub fn export_exchange(mut self, phase: Phase, old: &Input, to: Option<&Path>) -> Outcome {
+        let to = target(to, &mut self.output);
+        let made = match phase {
+            Phase::Powers => challenges::export(old, to, &self.console).map(Vec::from),
+            Phase::Key => bellman::export(old, to, &self.console).map(no_hash),
+        };
+        self.report(made, is_unsuitable)
+    }
+
+    /// Contributes to what [`Self::export_exchange`] wrote.
+    pub fn respond(
+        mut self,
+        phase: Phase,
+        curve: &str,
+        old: &Input,
+        to: Option<&Path>,
+        entropy: &[u8],
+    ) -> Outcome {
+        let curve = curve_called(curve)?;
+        let by = participant(None, entropy)?;
+        let to = target(to, &mut self.output);
+        let made = match phase {
+            Phase::Powers => {
+                challenges::respond(curve, old, to, |work| work(by), &self.console).map(no_hash)
+            }
+            Phase::Key => {
+                let check = InputCheck::usual(self.test_keys);
+                bellman::contribute(curve, old, to, |work| work(by), &check, &self.console)
+                    .map(Vec::from)
+            }
+        };
+        self.report(made, is_unsuitable)
+    }
+
+    /// `files` are the old file, and what [`Self::respond`] wrote.
+    pub fn import_response(
+        mut self,
+        files: [&Input; 2],
+        to: Option<&Path>,
+        name: Option<&str>,
+        has_points: bool,
+    ) -> Outcome {
+        let to = target(to, &mut self.output);
+        let made = challenges::import(files, to, name, has_points, &self.console);
+        self.report(made.map(Vec::from), is_unsuitable)
+    }
+
+    /// As [`Self::import_response`], for a key.
+    pub fn import_bellman(
+        mut self,
+        files: [&Input; 2],
+        to: Option<&Path>,
+        name: Option<&str>,
+    ) -> Outcome {
+        let made = bellman::import(files, target(to, &mut self.output), name, &self.console);
+        self.report(made.map(no_hash), is_of_ceremony)
+    }
+
     pub fn verify_key(self, basis: Basis, ptau: Input, zkey: &Input) -> Outcome {
-        let origin = Origin { basis, ptau, test_keys: self.test_keys };
+        let origin = Origin { basis, ptau: SharedPowers::new(ptau), test_keys: self.test_keys };
         let checked = keys::verify(zkey, &origin, None, &self.console).map(drop);
         self.report(checked.map(no_hash), is_of_ceremony)
     }
@@ -186,6 +249,16 @@ impl Call {
 
 fn target<'a>(path: Option<&'a Path>, memory: &'a mut Vec<u8>) -> Target<'a> {
     path.map_or(Target::Memory(memory), Target::Path)
+}
+
+fn curve_called(name: &str) -> Result<Curve, Error> {
+    curve(name).map_err(|reason| invalid("the curve", name, reason))
+}
+
+fn participant<'a>(name: Option<&'a str>, entropy: &'a [u8]) -> Result<Participant<'a>, Error> {
+    let unlocked =
+        check_memory_lock(false).map_err(|error| Error::Coded(Code::FAILED, in_words(&error)))?;
+    Ok(Participant { by: Contributor { name, secret: Secret::Random(entropy) }, unlocked })
 }
 
 fn no_hash<T>(_: T) -> Vec<u8> {

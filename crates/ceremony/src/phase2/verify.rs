@@ -3,6 +3,8 @@
 //! The points of the wires are computed again, because the circuit hash covers them. Lists that
 //! were divided by delta are compared by sums with random factors.
 
+use std::any::Any;
+
 use ark_ec::AffineRepr;
 use ark_ec::pairing::PairingOutput;
 use ark_ff::{AdditiveGroup, UniformRand};
@@ -36,12 +38,13 @@ pub(crate) fn check<E: Engine>(
     file: &mut KeyFile<'_>,
     ptau: &mut PowersFile<'_>,
     claimed: &Claimed<E>,
+    checked: &mut CheckedPowers,
     watch: Watch<'_>,
 ) -> Result<Spare, SetupError> {
     let Claimed { vk, powers, setup } = claimed;
     let differs = |list| Err(SetupError::OtherConstraints { list });
     let [wires, domain] = [file.header().wires as usize, file.header().domain as usize];
-    let quotient = Quotient::of(powers, ptau, watch)?;
+    let quotient = checked.quotient(powers, ptau, watch)?;
     let mut hash =
         BothForms::new(CircuitHash::begin([wires, domain], &vk.ic, ptau, powers, watch)?);
     let mut columns = Columns { source, ptau, domain, required: Required::Anywhere, watch };
@@ -72,7 +75,34 @@ pub(crate) fn check<E: Engine>(
     Ok(spare)
 }
 
+/// What the checks of earlier keys have found about one file with powers of tau. Keys with the
+/// same domain then share the check of its powers.
+#[derive(Default)]
+pub struct CheckedPowers(Vec<Box<dyn Any + Send>>);
+
+impl CheckedPowers {
+    /// The random point stays secret, so it serves for any number of keys.
+    fn quotient<E: Engine>(
+        &mut self,
+        powers: &Powers<E>,
+        ptau: &mut PowersFile<'_>,
+        watch: Watch<'_>,
+    ) -> Result<Quotient<E>, SetupError> {
+        let mut all = self.0.iter().filter_map(|entry| entry.downcast_ref::<Checked<E>>());
+        if let Some((_, quotient)) = all.find(|(known, _)| known == powers) {
+            watch.advance(Powers::<E>::points_to_check(powers.domain()))?;
+            return Ok(*quotient);
+        }
+        let quotient = Quotient::of(powers, ptau, watch)?;
+        self.0.push(Box::<Checked<E>>::new((*powers, quotient)));
+        Ok(quotient)
+    }
+}
+
+type Checked<E> = (Powers<E>, Quotient<E>);
+
 /// What list H may sum to at a random point.
+#[derive(Clone, Copy)]
 pub(crate) struct Quotient<E: Engine> {
     x: E::ScalarField,
     sums: [(PairingOutput<E>, Spare); 3],

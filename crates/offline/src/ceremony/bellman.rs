@@ -1,18 +1,18 @@
 //! `zkey export bellman`, `zkey bellman contribute` and `zkey import bellman`.
 
 use super::CurveParser;
-use super::contributor::SecretArgs;
-use super::exchange::{check_place, scratch_beside, write_with_scratch};
-use super::input_check::{InputCheck, RISK};
+use super::contributor::{SecretArgs, Work};
+use super::exchange::{Scratch, check_place, write_with_scratch};
+use super::input_check::{CheckArgs, InputCheck, unverified};
 use super::known_keys::{self, Content};
 use crate::console::Console;
 use crate::files::{open, open_powers, open_unambiguous_constraints, write_step};
 use crate::instructions;
 use crate::output_file::check_place_for_key;
 use crate::place::{Input, Target};
-use crate::test_keys::{TestKeyOption, admit};
-use anyhow::{Context as _, bail};
-use std::path::{Path, PathBuf};
+use crate::test_keys::admit;
+use anyhow::Context as _;
+use std::path::PathBuf;
 use zkpnet_circom::{Curve, Zkey};
 use zkpnet_groth16::circom::steps::{Exchange, Step, StepError};
 use zkpnet_groth16::circom::{KeyCheck, LoadError, TestKeys};
@@ -44,17 +44,8 @@ pub(crate) struct BellmanArgs {
     new: PathBuf,
     #[command(flatten)]
     secret: SecretArgs,
-    /// The constraints, as you compiled them; the key is verified before your secret is used
-    #[arg(long, value_name = "FILE", requires = "ptau")]
-    r1cs: Option<PathBuf>,
-    /// The prepared powers of tau that the key was made from
-    #[arg(long, value_name = "FILE", requires = "r1cs")]
-    ptau: Option<PathBuf>,
-    /// Contribute to a key that is not verified [env: ZKPNET_ALLOW_UNCHECKED_KEY=1]
-    #[arg(long, conflicts_with = "r1cs")]
-    unchecked: bool,
     #[command(flatten)]
-    test_keys: TestKeyOption,
+    check: CheckArgs,
 }
 
 #[derive(Debug, clap::Subcommand)]
@@ -75,124 +66,141 @@ pub(crate) enum ImportCommand {
 
 impl ExportArgs {
     pub(crate) fn run(&self, console: &Console) -> anyhow::Result<()> {
-        instructions::choose(console)?;
-        let (mut key, old) = known_keys::open_key(&Input::from(&self.zkey))?;
-        check_place(&self.parameters, Exchange::Parameters, &[&self.zkey])?;
-        let new =
-            write_with_scratch("exporting", &self.parameters, console, |step, file, scratch| {
-                step.export_parameters(key.as_any_file(), file, scratch)?;
-                Ok(Content::of(file)?)
-            })?;
-        if old.is_known() {
-            new.remember(true);
-        }
-        Ok(())
+        export(&Input::from(&self.zkey), Target::Path(&self.parameters), console)
     }
 }
 
 impl BellmanCommand {
     pub(crate) fn run(&self, console: &Console) -> anyhow::Result<()> {
-        let Self::Contribute(args) = self;
-        instructions::choose(console)?;
-        let (mut old, content) = open("mpcparams", &Input::from(&args.old), |mut reader| {
-            let content = Content::of(&mut reader)?;
-            Ok((reader, content))
-        })?;
-        check_place(&args.new, Exchange::Parameters, &[])?;
-        let made = args.secret.with(None, console, |participant| {
-            let is_known = args.check(&mut old, content, console)?;
-            let to = &mut Target::Path(&args.new);
-            let (made, content) = write_step("contributing", to, console, move |step, file| {
-                let step = step.with_unlocked_memory(participant.unlocked);
-                let secret = participant.by.secret;
-                let made = step.contribute_to_parameters(args.curve, &mut old, file, secret)?;
-                Ok((made, Content::of(file)?))
-            })?;
-            if is_known {
-                content.remember(true);
-            }
-            Ok(made)
-        })?;
-        console.say_hash("Contribution Hash", &made.hash);
-        Ok(())
-    }
-}
-
-impl BellmanArgs {
-    /// As [`InputCheck::run`].
-    fn check(&self, old: &mut Reader, content: Content, console: &Console) -> anyhow::Result<bool> {
-        let name = self.old.display();
-        if let Some((r1cs, ptau)) = self.r1cs.as_ref().zip(self.ptau.as_ref()) {
-            let compared = self.compare(old, r1cs, ptau, console);
-            compared
-                .with_context(|| format!("{name} was not verified, and gets no contribution"))?;
-            let [r1cs, ptau] = [r1cs, ptau].map(|path| path.display());
-            console.say("INFO", &format!("{name} follows from {r1cs} and {ptau}."));
-            return Ok(true);
-        }
-        if content.is_known() {
-            console.say("INFO", &format!("{name} follows from your own setup or check."));
-            return Ok(true);
-        }
-        let usual = InputCheck::usual(TestKeys::Refuse);
-        if !(InputCheck { allows_unchecked: self.unchecked, ..usual }).is_optional() {
-            let remedy = "Give --r1cs and --ptau, or accept that with --unchecked.";
-            bail!("{name} is not verified, and gets no contribution. {RISK} {remedy}");
-        }
-        console.say("WARN", &format!("{name} is not verified. {RISK}"));
-        Ok(false)
-    }
-
-    /// Makes the first key again, and checks the powers of tau with it. All points that get the
-    /// secret must follow from that key.
-    fn compare(
-        &self,
-        old: &mut Reader,
-        r1cs: &Path,
-        ptau: &Path,
-        console: &Console,
-    ) -> anyhow::Result<()> {
-        let mut r1cs = open_unambiguous_constraints(&r1cs.into())?;
-        let mut powers = open_powers(&ptau.into())?;
-        let check = |choice| -> anyhow::Result<()> {
-            let mut first = scratch_beside(&self.new)?;
-            let mut imported = scratch_beside(&self.new)?;
-            let checked = console.long_step("verifying the key", |progress, stop| {
-                let step = Step::new(progress, stop);
-                step.new_key(r1cs.as_any_file(), powers.as_any_file(), choice, first.file())?;
-                let mut key = Zkey::open(first.file()).map_err(LoadError::File)?;
-                KeyCheck::new(Some(&mut r1cs), &mut key, progress, stop)?
-                    .before_contribution(&mut powers, choice)?;
-                step.import_parameters(key.as_any_file(), old, imported.file(), None)
-            });
-            Ok(checked.map(drop)?)
-        };
-        let is_forgeable =
-            |error: &anyhow::Error| error.downcast_ref().is_some_and(StepError::is_forgeable);
-        admit("this key", check, is_forgeable, self.test_keys.choice(), console)
+        let Self::Contribute(BellmanArgs { curve, old, new, secret, check }) = self;
+        let to = Target::Path(new);
+        let check = check.input_check();
+        contribute(
+            *curve,
+            &old.into(),
+            to,
+            |work| secret.with(None, console, work),
+            &check,
+            console,
+        )
+        .map(drop)
     }
 }
 
 impl ImportCommand {
     pub(crate) fn run(&self, console: &Console) -> anyhow::Result<()> {
         let Self::Bellman { old, parameters, new, name } = self;
-        instructions::choose(console)?;
-        let (mut key, old) = known_keys::open_key(&old.into())?;
-        let mut parameters = open("mpcparams", &parameters.into(), Ok)?;
-        let to = &mut Target::Path(new);
-        check_place_for_key(to)?;
-        let (count, content) = write_step("importing", to, console, move |step, file| {
-            let name = name.as_deref();
-            let count = step.import_parameters(key.as_any_file(), &mut parameters, file, name)?;
-            Ok((count, Content::of(file)?))
-        })?;
-        if old.is_known() {
-            content.remember(true);
-        }
-        console.say("INFO", &format!("New contributions: {count}"));
-        let verify = crate::line("zkey verify");
-        let effect = format!("`{verify}` refuses it, and a service gives it the origin `imported`");
-        console.warn(&format!("the new key proves, but its spare point is zero: {effect}"));
-        Ok(())
+        import([&old.into(), &parameters.into()], Target::Path(new), name.as_deref(), console)
     }
+}
+
+pub(crate) fn export(zkey: &Input, mut to: Target<'_>, console: &Console) -> anyhow::Result<()> {
+    instructions::choose(console)?;
+    let (mut key, old) = known_keys::open_key(zkey)?;
+    check_place(&to, Exchange::Parameters, Some(zkey))?;
+    let new = write_with_scratch("exporting", &mut to, console, |step, file, scratch| {
+        step.export_parameters(key.as_any_file(), file, scratch)?;
+        Ok(Content::of(file)?)
+    })?;
+    if old.is_known() {
+        new.remember(to.path().is_some());
+    }
+    Ok(())
+}
+
+/// Returns the contribution's hash. `with_secret` is called after the quick checks, because it may
+/// prompt.
+pub(crate) fn contribute(
+    curve: Curve,
+    input: &Input,
+    mut to: Target<'_>,
+    with_secret: impl FnOnce(Work<'_, [u8; 64]>) -> anyhow::Result<[u8; 64]>,
+    check: &InputCheck,
+    console: &Console,
+) -> anyhow::Result<[u8; 64]> {
+    instructions::choose(console)?;
+    let (mut old, content) = open("mpcparams", input, |mut reader| {
+        let content = Content::of(&mut reader)?;
+        Ok((reader, content))
+    })?;
+    check_place(&to, Exchange::Parameters, None)?;
+    with_secret(Box::new(|participant| {
+        let is_known = match &check.files {
+            Some((r1cs, ptau)) => {
+                compare(&mut old, r1cs, &ptau.input, &to, check.test_keys, console).with_context(
+                    || format!("{input} was not verified, and gets no contribution"),
+                )?;
+                console.say("INFO", &format!("{input} follows from {r1cs} and {}.", ptau.input));
+                true
+            }
+            None => {
+                check.excuse(input, content, console).ok_or_else(|| unverified(input, console))?
+            }
+        };
+        let (made, content) = write_step("contributing", &mut to, console, move |step, file| {
+            let step = step.with_unlocked_memory(participant.unlocked);
+            let made =
+                step.contribute_to_parameters(curve, &mut old, file, participant.by.secret)?;
+            Ok((made, Content::of(file)?))
+        })?;
+        if is_known {
+            content.remember(to.path().is_some());
+        }
+        console.say_hash("Contribution Hash", &made.hash);
+        Ok(made.hash)
+    }))
+}
+
+/// Makes the first key again, and checks the powers of tau with it. All points that get the secret
+/// must follow from that key.
+fn compare(
+    old: &mut Reader,
+    r1cs: &Input,
+    ptau: &Input,
+    to: &Target<'_>,
+    test_keys: TestKeys,
+    console: &Console,
+) -> anyhow::Result<()> {
+    let mut r1cs = open_unambiguous_constraints(r1cs)?;
+    let mut powers = open_powers(ptau)?;
+    let check = |choice| -> anyhow::Result<()> {
+        let mut first = Scratch::beside(to)?;
+        let mut imported = Scratch::beside(to)?;
+        let checked = console.long_step("verifying the key", |progress, stop| {
+            let step = Step::new(progress, stop);
+            step.new_key(r1cs.as_any_file(), powers.as_any_file(), choice, first.file())?;
+            let mut key = Zkey::open(first.file()).map_err(LoadError::File)?;
+            KeyCheck::new(Some(&mut r1cs), &mut key, progress, stop)?
+                .before_contribution(&mut powers, choice)?;
+            step.import_parameters(key.as_any_file(), old, imported.file(), None)
+        });
+        Ok(checked.map(drop)?)
+    };
+    let is_forgeable =
+        |error: &anyhow::Error| error.downcast_ref().is_some_and(StepError::is_forgeable);
+    admit("this key", check, is_forgeable, test_keys, console)
+}
+
+pub(crate) fn import(
+    [old, parameters]: [&Input; 2],
+    mut to: Target<'_>,
+    name: Option<&str>,
+    console: &Console,
+) -> anyhow::Result<()> {
+    instructions::choose(console)?;
+    let (mut key, old) = known_keys::open_key(old)?;
+    let mut parameters = open("mpcparams", parameters, Ok)?;
+    check_place_for_key(&to)?;
+    let (count, content) = write_step("importing", &mut to, console, move |step, file| {
+        let count = step.import_parameters(key.as_any_file(), &mut parameters, file, name)?;
+        Ok((count, Content::of(file)?))
+    })?;
+    if old.is_known() {
+        content.remember(to.path().is_some());
+    }
+    console.say("INFO", &format!("New contributions: {count}"));
+    let verify = crate::line("zkey verify");
+    let effect = format!("`{verify}` takes it only as a test key, and its origin is `imported`");
+    console.warn(&format!("the new key proves, but its spare point is zero: {effect}"));
+    Ok(())
 }

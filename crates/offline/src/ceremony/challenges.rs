@@ -1,13 +1,13 @@
 //! `powersoftau export challenge`, `challenge contribute` and `import response`.
 
 use super::CurveParser;
-use super::contributor::SecretArgs;
+use super::contributor::{SecretArgs, Work};
 use super::exchange::{check_place, write_with_scratch};
 use crate::console::Console;
 use crate::files::{open, open_powers, write_step};
 use crate::output_file::check_place_for_powers;
-use crate::place::Target;
-use std::path::{Path, PathBuf};
+use crate::place::{Input, Target};
+use std::path::PathBuf;
 use zkpnet_circom::{Curve, Ptau};
 use zkpnet_groth16::circom::SetupError;
 use zkpnet_groth16::circom::steps::Exchange;
@@ -47,53 +47,82 @@ pub(crate) enum ImportCommand {
     },
 }
 
-pub(super) fn export(ptau: &Path, to: &Path, console: &Console) -> anyhow::Result<()> {
-    let mut powers = open_powers(&ptau.into())?;
-    check_place(to, Exchange::Challenge, &[ptau])?;
-    let challenge = write_step("exporting", &mut Target::Path(to), console, |step, file| {
-        step.export_challenge(powers.as_any_file(), file)
-    })?;
-    console.say_hash("Last Response Hash", &challenge.last_response);
-    console.say_hash("New Challenge Hash", &challenge.hash);
-    Ok(())
-}
-
 impl ChallengeCommand {
     pub(super) fn run(&self, console: &Console) -> anyhow::Result<()> {
         let Self::Contribute { curve, challenge, response, secret } = self;
         let response = response.clone().unwrap_or_else(|| challenge.with_extension("response"));
-        let mut old = open("challenge", &challenge.into(), Ok)?;
-        check_place(&response, Exchange::Response, &[challenge])?;
-        let (challenge, hash) = secret.with(None, console, |participant| {
-            write_with_scratch("contributing", &response, console, |step, file, scratch| {
-                let step = step.with_unlocked_memory(participant.unlocked);
-                step.respond(*curve, &mut old, file, scratch, participant.by.secret)
-            })
-        })?;
-        console.say_hash("Claimed Previous Response Hash", &challenge.last_response);
-        console.say_hash("Current Challenge Hash", &challenge.hash);
-        console.say_hash("Contribution Response Hash", &hash);
-        Ok(())
+        let to = Target::Path(&response);
+        respond(*curve, &challenge.into(), to, |work| secret.with(None, console, work), console)
     }
 }
 
 impl ImportCommand {
     pub(super) fn run(&self, console: &Console) -> anyhow::Result<()> {
         let Self::Response { old, response, new, name, nopoints } = self;
-        let mut powers = open_powers(&old.into())?;
-        let mut response = open("response", &response.into(), Ok)?;
-        check_place_for_powers(&Target::Path(new))?;
-        let made = write_with_scratch("importing", new, console, move |step, file, scratch| {
-            let name = name.as_deref();
-            if !nopoints {
-                return step.import_response(powers.as_any_file(), &mut response, file, name);
-            }
-            let made = step.import_response(powers.as_any_file(), &mut response, scratch, name)?;
-            let mut whole = Ptau::open(scratch).map_err(SetupError::PowersFile)?;
-            step.drop_points(whole.as_any_file(), file).map(|()| made)
-        })?;
-        console.say_hash("Contribution Response Hash imported", &made.contribution.hash);
-        console.say_hash("Next Challenge Hash", &made.next_challenge);
-        Ok(())
+        let files = [&old.into(), &response.into()];
+        import(files, Target::Path(new), name.as_deref(), !nopoints, console).map(drop)
     }
+}
+
+/// Returns the challenge's hash.
+pub(crate) fn export(
+    ptau: &Input,
+    mut to: Target<'_>,
+    console: &Console,
+) -> anyhow::Result<[u8; 64]> {
+    let mut powers = open_powers(ptau)?;
+    check_place(&to, Exchange::Challenge, Some(ptau))?;
+    let challenge = write_step("exporting", &mut to, console, |step, file| {
+        step.export_challenge(powers.as_any_file(), file)
+    })?;
+    console.say_hash("Last Response Hash", &challenge.last_response);
+    console.say_hash("New Challenge Hash", &challenge.hash);
+    Ok(challenge.hash)
+}
+
+/// `with_secret` is called after the quick checks, because it may prompt.
+pub(crate) fn respond(
+    curve: Curve,
+    challenge: &Input,
+    mut to: Target<'_>,
+    with_secret: impl FnOnce(Work<'_, ()>) -> anyhow::Result<()>,
+    console: &Console,
+) -> anyhow::Result<()> {
+    let mut old = open("challenge", challenge, Ok)?;
+    check_place(&to, Exchange::Response, Some(challenge))?;
+    with_secret(Box::new(|participant| {
+        let (challenge, hash) =
+            write_with_scratch("contributing", &mut to, console, |step, file, scratch| {
+                let step = step.with_unlocked_memory(participant.unlocked);
+                step.respond(curve, &mut old, file, scratch, participant.by.secret)
+            })?;
+        console.say_hash("Claimed Previous Response Hash", &challenge.last_response);
+        console.say_hash("Current Challenge Hash", &challenge.hash);
+        console.say_hash("Contribution Response Hash", &hash);
+        Ok(())
+    }))
+}
+
+/// Returns the hash of the next challenge.
+pub(crate) fn import(
+    [old, response]: [&Input; 2],
+    mut new: Target<'_>,
+    name: Option<&str>,
+    has_points: bool,
+    console: &Console,
+) -> anyhow::Result<[u8; 64]> {
+    let mut powers = open_powers(old)?;
+    let mut response = open("response", response, Ok)?;
+    check_place_for_powers(&new)?;
+    let made = write_with_scratch("importing", &mut new, console, move |step, file, scratch| {
+        if has_points {
+            return step.import_response(powers.as_any_file(), &mut response, file, name);
+        }
+        let made = step.import_response(powers.as_any_file(), &mut response, scratch, name)?;
+        let mut whole = Ptau::open(scratch).map_err(SetupError::PowersFile)?;
+        step.drop_points(whole.as_any_file(), file).map(|()| made)
+    })?;
+    console.say_hash("Contribution Response Hash imported", &made.contribution.hash);
+    console.say_hash("Next Challenge Hash", &made.next_challenge);
+    Ok(made.next_challenge)
 }

@@ -17,6 +17,9 @@ pub(crate) struct Participant<'a> {
     pub(crate) unlocked: UnlockedMemory,
 }
 
+/// The part of a contribution that needs the secret.
+pub(crate) type Work<'a, T> = Box<dyn FnOnce(Participant<'_>) -> anyhow::Result<T> + 'a>;
+
 impl<'a> Participant<'a> {
     pub(crate) const fn beacon(name: Option<&'a str>, beacon: &'a Beacon) -> Self {
         let by = Contributor { name, secret: Secret::Beacon(beacon) };

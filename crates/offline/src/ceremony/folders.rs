@@ -6,6 +6,7 @@ use super::input_check::InputCheck;
 use super::keys::{self, Allowed, Basis, Origin};
 use super::known_keys::{self, Content};
 use super::round::{Hash, Latest, Listing, Round, list, list_some, require_partners};
+use super::shared_powers::SharedPowers;
 use crate::console::Console;
 use crate::files::{open, open_key, open_powers};
 use crate::place::{Input, Target};
@@ -114,9 +115,9 @@ impl<'a> Folders<'a> {
         let beacon = beacon.map(|beacon| [&[beacon.iterations_log], &beacon.value[..]].concat());
         let keys = self.each(old, |name, old| {
             let before = &round.keys[name][..];
-            let own = |[circuits, ptau]: [Input; 2]| {
+            let own = |(circuits, ptau): (Input, SharedPowers)| {
                 let r1cs = circuits.path().map(|folder| folder.join(format!("{name}.r1cs")));
-                [r1cs.map_or(circuits, Input::from), ptau]
+                (r1cs.map_or(circuits, Input::from), ptau)
             };
             let check = InputCheck { files: check.files.clone().map(own), ..*check };
             let key = key_in(new, name);
@@ -145,25 +146,32 @@ impl<'a> Folders<'a> {
         expected: Option<&[u8]>,
     ) -> anyhow::Result<()> {
         let (circuits, files) = pairs(circuits, keys)?;
+        let ptau = SharedPowers::new(ptau.into());
         let setups = self.each(&files, |name, key| {
             let basis = Basis::Constraints((&circuits[name]).into());
-            let origin = Origin { basis, ptau: ptau.into(), test_keys };
+            let origin = Origin { basis, ptau: ptau.clone(), test_keys };
             keys::verify(&key.into(), &origin, None, self.console)
         })?;
         // This fails unless all keys have the same number of contributions.
         let last = round_of(&setups, usize::MAX)?;
         let mut rounds = Vec::new();
-        let mut is_expected = expected.is_none();
+        let mut matched = None;
         for number in (0..=last.number).rev() {
             let round = round_of(&setups, number)?;
-            is_expected |= expected.is_some_and(|start| round.hash().starts_with(start));
+            if expected.is_some_and(|start| round.hash().starts_with(start)) {
+                matched = Some(number);
+            }
             rounds.push(self.show_verified(&round, contribution_of(&setups, number)?));
         }
         ensure!(
-            is_expected,
+            expected.is_none() || matched.is_some(),
             "no round has the hash that --expect names; a key may be missing, swapped or old"
         );
-        keys::say_verified(&ptau.into(), self.console);
+        if let Some(number) = matched {
+            let text = format!("--expect names round #{number} of {}.", last.number);
+            self.console.say("INFO", &text);
+        }
+        keys::say_verified(&ptau.input, self.console);
         rounds.reverse();
         self.print(&json!({"hash": hex::encode(last.hash()), "rounds": rounds}))
     }
@@ -196,8 +204,8 @@ impl<'a> Folders<'a> {
         (1..).zip(files).map(one).collect()
     }
 
-    /// Makes a key, unless an earlier run of this user has made it by the same step. Any other file
-    /// in its place could have a contribution whose secret somebody else knows.
+    /// Makes a key, unless an earlier run of this user has made it by the same step. A file from
+    /// elsewhere is replaced, because its secret is not this user's.
     fn once(
         &self,
         step: &[&[u8]],

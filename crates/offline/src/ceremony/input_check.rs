@@ -2,25 +2,52 @@
 //! final key, so only the participant can find them.
 
 use super::known_keys::Content;
+use super::shared_powers::{SharedPowers, needs_test_keys};
 use crate::console::Console;
 use crate::files::{open_constraints, open_powers, open_unambiguous_constraints};
 use crate::place::Input;
-use crate::test_keys::admit;
-use anyhow::{Context as _, bail};
-use std::path::Path;
+use crate::test_keys::{TestKeyOption, admit};
+use anyhow::{Context as _, anyhow};
+use std::path::{Path, PathBuf};
 use zkpnet_circom::{Ptau, Zkey, ZkeyHeader};
 use zkpnet_groth16::circom::{KeyCheck, SetupError, TestKeys, check_beacon_work};
 use zkpnet_prover::environment::{ALLOW_UNCHECKED_KEY, is_set};
 use zkpnet_prover::files::Reader;
 
-pub(super) const RISK: &str = "If its sender has planted a point in it, your contribution lets \
-                               them forge proofs, and the final key need not show that.";
+const RISK: &str = "If its sender has planted a point in it, your contribution lets \
+                    them forge proofs, and the final key need not show that.";
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct CheckArgs {
+    /// The constraints, as you compiled them; the key is verified before your secret is used
+    #[arg(long, value_name = "FILE", requires = "ptau")]
+    pub(super) r1cs: Option<PathBuf>,
+    /// The prepared powers of tau that the key was made from
+    #[arg(long, value_name = "FILE", requires = "r1cs")]
+    ptau: Option<PathBuf>,
+    /// Contribute to a key that is not verified [env: ZKPNET_ALLOW_UNCHECKED_KEY=1]
+    #[arg(long, conflicts_with = "r1cs")]
+    unchecked: bool,
+    #[command(flatten)]
+    test_keys: TestKeyOption,
+}
+
+impl CheckArgs {
+    pub(super) fn input_check(&self) -> InputCheck {
+        let files = self.r1cs.as_ref().zip(self.ptau.as_ref());
+        InputCheck {
+            files: files.map(|(r1cs, ptau)| (r1cs.into(), SharedPowers::new(ptau.into()))),
+            test_keys: self.test_keys.choice(),
+            allows_unchecked: self.unchecked,
+        }
+    }
+}
 
 /// What the user has said about the check.
 #[derive(Clone)]
 pub(crate) struct InputCheck {
     /// The constraints and the powers of tau.
-    pub(crate) files: Option<[Input; 2]>,
+    pub(crate) files: Option<(Input, SharedPowers)>,
     pub(crate) test_keys: TestKeys,
     /// The environment can allow this too.
     pub(crate) allows_unchecked: bool,
@@ -44,53 +71,68 @@ impl InputCheck {
         content: Content,
         console: &Console,
     ) -> anyhow::Result<bool> {
-        if let Some([r1cs, ptau]) = &self.files {
-            return self.compare(old, key, [r1cs, ptau], console).map(|()| true);
+        if let Some((r1cs, ptau)) = &self.files {
+            return self.compare(old, key, r1cs, ptau, console).map(|()| true);
         }
-        if content.is_known() {
-            console.say("INFO", &format!("{old} follows from your own setup or check."));
-            return Ok(true);
-        }
-        if self.is_optional() {
-            console.say("WARN", &format!("{old} is not verified. {RISK}"));
-            return Ok(false);
+        if let Some(is_known) = self.excuse(old, content, console) {
+            return Ok(is_known);
         }
         let mut failure = None;
         for [r1cs, ptau] in old.path().map(|path| beside(path, key.header())).unwrap_or_default() {
-            match self.compare(old, key, [&r1cs, &ptau], console) {
+            match self.compare(old, key, &r1cs, &SharedPowers::new(ptau), console) {
                 Ok(()) => return Ok(true),
                 Err(error) => failure = Some(error.context(format!("compared with {r1cs}"))),
             }
         }
         failure.map_or(Ok(()), Err)?;
-        let remedy = match console.is_of_function() {
-            true => format!("Call `zKey.verifyFromR1cs` first, or set {ALLOW_UNCHECKED_KEY}=1."),
-            false => "Give --r1cs and --ptau, or accept that with --unchecked.".to_owned(),
-        };
-        bail!("{old} is not verified, and gets no contribution. {RISK} {remedy}")
+        Err(unverified(old, console))
+    }
+
+    /// As [`Self::run`], if the key needs no check.
+    pub(super) fn excuse(&self, old: &Input, content: Content, console: &Console) -> Option<bool> {
+        if content.is_known() {
+            console.say("INFO", &format!("{old} follows from your own setup or check."));
+            return Some(true);
+        }
+        self.is_optional().then(|| {
+            console.say("WARN", &format!("{old} is not verified. {RISK}"));
+            false
+        })
     }
 
     fn compare(
         &self,
         old: &Input,
         key: &mut Zkey<Reader>,
-        [constraints, ptau]: [&Input; 2],
+        constraints: &Input,
+        ptau: &SharedPowers,
         console: &Console,
     ) -> anyhow::Result<()> {
         let mut r1cs = open_unambiguous_constraints(constraints)?;
-        let mut powers = open_powers(ptau)?;
-        let check = |choice| {
-            console.long_step("verifying the key", |progress, stop| {
-                KeyCheck::new(Some(&mut r1cs), key, progress, stop)?
-                    .before_contribution(&mut powers, choice)
-            })
-        };
-        let setup = admit("this key", check, SetupError::is_forgeable, self.test_keys, console);
-        setup.with_context(|| format!("{old} was not verified, and gets no contribution"))?;
-        warn_of_slow_beacons(&mut powers, console);
-        console.say("INFO", &format!("{old} follows from {constraints} and {ptau}."));
+        ptau.with(|powers, checked| {
+            let check = |choice| {
+                console.long_step("verifying the key", |progress, stop| {
+                    KeyCheck::new(Some(&mut r1cs), key, progress, stop)?
+                        .sharing(checked)
+                        .before_contribution(powers, choice)
+                })
+            };
+            let setup = admit("this key", check, needs_test_keys, self.test_keys, console);
+            setup.with_context(|| format!("{old} was not verified, and gets no contribution"))?;
+            warn_of_slow_beacons(powers, console);
+            Ok(())
+        })?;
+        console.say("INFO", &format!("{old} follows from {constraints} and {}.", ptau.input));
         Ok(())
     }
+}
+
+pub(super) fn unverified(old: &Input, console: &Console) -> anyhow::Error {
+    let remedy = match console.is_of_function() {
+        true => format!("Call `zKey.verifyFromR1cs` first, or set {ALLOW_UNCHECKED_KEY}=1."),
+        false => "Give --r1cs and --ptau, or accept that with --unchecked.".to_owned(),
+    };
+    anyhow!("{old} is not verified, and gets no contribution. {RISK} {remedy}")
 }
 
 pub(super) fn warn_of_slow_beacons(powers: &mut Ptau<Reader>, console: &Console) {

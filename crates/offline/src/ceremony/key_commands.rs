@@ -3,6 +3,7 @@
 use super::folders::Folders;
 use super::input_check::InputCheck;
 use super::keys::{Allowed, Basis, Origin, contribute, info, setup, verify};
+use super::shared_powers::SharedPowers;
 use super::{BeaconKeyArgs, Circuit, ContributeKeyArgs, Files, InfoArgs, SetupArgs};
 use super::{VerifyKeyArgs, VerifyKeyCommand, bn254_parts};
 use crate::Verdict;
@@ -33,18 +34,10 @@ impl SetupArgs {
 impl ContributeKeyArgs {
     pub(crate) fn run(&self, console: &Console) -> anyhow::Result<()> {
         let Files { old, new } = &self.contribution.files;
-        let check = InputCheck {
-            files: self
-                .r1cs
-                .as_ref()
-                .zip(self.ptau.as_ref())
-                .map(|(r1cs, ptau)| [r1cs.into(), ptau.into()]),
-            test_keys: self.test_keys.choice(),
-            allows_unchecked: self.unchecked,
-        };
+        let check = self.check.input_check();
         let expected = self.contribution.expect.as_deref();
         if let Some(folders) = Folders::of(old, self.form.json, console)? {
-            let handover = folders.handover([old, new], self.r1cs.as_deref(), expected)?;
+            let handover = folders.handover([old, new], self.check.r1cs.as_deref(), expected)?;
             return self.contribution.with(console, |by| folders.contribute(&handover, by, &check));
         }
         self.contribution.with(console, |by| {
@@ -83,7 +76,8 @@ impl VerifyKeyArgs {
                 (Basis::Constraints(r1cs.into()), ptau, test_keys, &self.zkey)
             }
         };
-        let origin = Origin { basis, ptau: ptau.into(), test_keys: test_keys.choice() };
+        let ptau = SharedPowers::new(ptau.into());
+        let origin = Origin { basis, ptau, test_keys: test_keys.choice() };
         verify(&zkey.into(), &origin, expected, console).map(drop)
     }
 }

@@ -4,6 +4,7 @@ use super::bn254_parts;
 use super::contributor::{Participant, build_on, require_expected, say_beacon};
 use super::input_check::{InputCheck, warn_of_slow_beacons};
 use super::known_keys::{self, Content};
+use super::shared_powers::{SharedPowers, needs_test_keys};
 use crate::console::Console;
 use crate::files::{
     open, open_constraints, open_key, open_powers, open_unambiguous_constraints, say_unchecked,
@@ -31,7 +32,7 @@ pub enum Basis {
 /// What a key is compared with.
 pub(crate) struct Origin {
     pub(crate) basis: Basis,
-    pub(crate) ptau: Input,
+    pub(crate) ptau: SharedPowers,
     pub(crate) test_keys: TestKeys,
 }
 
@@ -166,7 +167,6 @@ pub(crate) fn verify(
     };
     let is_basis_sound = first.as_ref().is_none_or(|(_, content)| content.is_known());
     let mut first = first.map(|(key, _)| key);
-    let mut powers = open_powers(ptau)?;
     let (mut key, content) = known_keys::open_key(zkey)?;
     if let Basis::FirstKey(first) = basis {
         let risk = "whoever made it can forge proofs unless it follows from your constraints";
@@ -178,17 +178,22 @@ pub(crate) fn verify(
         let order = "the keys are swapped: the one without contributions comes first";
         return Err(SetupError::OtherFirstKey { part: "delta" }).context(order);
     }
-    let check = |choice| {
-        console.long_step("verifying the key", |progress, stop| {
-            let mut check = KeyCheck::new(r1cs.as_mut(), &mut key, progress, stop)?;
-            match &mut first {
-                Some(first) => check.setup_from_first(first, &mut powers, choice),
-                None => check.setup_with(&mut powers, choice),
-            }
-        })
-    };
-    let setup = admit("this key", check, SetupError::is_forgeable, *test_keys, console);
-    let setup = setup.with_context(|| format!("{zkey} was not verified"))?;
+    let setup = ptau.with(|powers, checked| {
+        let check = |choice| {
+            console.long_step("verifying the key", |progress, stop| {
+                let mut check =
+                    KeyCheck::new(r1cs.as_mut(), &mut key, progress, stop)?.sharing(checked);
+                match &mut first {
+                    Some(first) => check.setup_from_first(first, powers, choice),
+                    None => check.setup_with(powers, choice),
+                }
+            })
+        };
+        let setup = admit("this key", check, needs_test_keys, *test_keys, console);
+        let setup = setup.with_context(|| format!("{zkey} was not verified"))?;
+        warn_of_slow_beacons(powers, console);
+        Ok(setup)
+    })?;
     if is_basis_sound {
         content.remember(zkey.path().is_some());
     }
@@ -199,10 +204,9 @@ pub(crate) fn verify(
         say_beacon(contribution, console);
     }
     say_unchecked(zkey, &key.unknown_sections(), console);
-    warn_of_slow_beacons(&mut powers, console);
     let has = |start| setup.contributions.iter().any(|own| own.hash.starts_with(start));
     ensure!(expected.is_none_or(has), "{zkey} lacks the contribution that --expect names");
-    say_verified(ptau, console);
+    say_verified(&ptau.input, console);
     Ok(setup)
 }
 

@@ -4,7 +4,7 @@
 
 pub(super) mod bellman;
 mod bn254_parts;
-mod challenges;
+pub(super) mod challenges;
 pub(super) mod contributor;
 mod entropy;
 mod exchange;
@@ -17,6 +17,7 @@ pub(super) mod powers;
 mod public_hashes;
 mod public_powers;
 mod round;
+pub(super) mod shared_powers;
 
 use crate::test_keys::TestKeyOption;
 use clap::builder::{PossibleValue, TypedValueParser};
@@ -119,17 +120,8 @@ pub(super) struct ContributeArgs {
 pub(super) struct ContributeKeyArgs {
     #[command(flatten)]
     contribution: ContributeArgs,
-    /// The constraints, as you compiled them; the key is verified before your secret is used
-    #[arg(long, value_name = "FILE", requires = "ptau")]
-    r1cs: Option<PathBuf>,
-    /// The prepared powers of tau that the key was made from
-    #[arg(long, value_name = "FILE", requires = "r1cs")]
-    ptau: Option<PathBuf>,
-    /// Contribute to a key that is not verified [env: ZKPNET_ALLOW_UNCHECKED_KEY=1]
-    #[arg(long, conflicts_with = "r1cs")]
-    unchecked: bool,
     #[command(flatten)]
-    test_keys: TestKeyOption,
+    check: input_check::CheckArgs,
     #[command(flatten)]
     form: FolderForm,
 }

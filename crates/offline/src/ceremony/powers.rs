@@ -13,7 +13,8 @@ use crate::place::{Input, Target};
 use crate::test_keys::admit;
 use crate::{instructions, printable};
 use anyhow::Context as _;
-use std::path::Path;
+use std::ffi::OsStr;
+use std::path::PathBuf;
 use zkpnet_circom::Curve;
 use zkpnet_groth16::circom::steps::{Step, StepError, Tip};
 use zkpnet_groth16::circom::{SetupError, TestKeys};
@@ -44,11 +45,15 @@ pub(crate) fn run(command: &PowersCommand, console: &Console) -> anyhow::Result<
             contents::export(Kind::Powers, &ptau.into(), Target::Path(json), console)
         }
         PowersCommand::Export(PowersExport::Challenge { ptau, challenge }) => {
-            challenges::export(ptau, challenge, console)
+            challenges::export(&ptau.into(), Target::Path(challenge), console).map(drop)
         }
         PowersCommand::Challenge(command) => command.run(console),
         PowersCommand::Import(command) => command.run(console),
-        PowersCommand::Truncate { ptau } => truncate(ptau, console),
+        PowersCommand::Truncate { ptau } => {
+            let mut prefix = ptau.file_stem().unwrap_or_default().to_owned();
+            prefix.push("_");
+            truncate(&ptau.into(), ptau.with_file_name(prefix).as_os_str(), console)
+        }
     }
 }
 
@@ -103,14 +108,15 @@ pub(crate) fn prepare(old: &Input, mut new: Target<'_>, console: &Console) -> an
     })
 }
 
-fn truncate(ptau: &Path, console: &Console) -> anyhow::Result<()> {
-    let mut powers = open_powers(&ptau.into())?;
+/// The path of each copy begins with `prefix`.
+pub(crate) fn truncate(ptau: &Input, prefix: &OsStr, console: &Console) -> anyhow::Result<()> {
+    let mut powers = open_powers(ptau)?;
     // This bounds the power, which only the header claims so far.
     powers.check_lengths(&[]).map_err(SetupError::PowersFile)?;
     let path_for = |power: u32| {
-        let mut name = ptau.file_stem().unwrap_or_default().to_owned();
-        name.push(format!("_{power:02}.ptau"));
-        (power, ptau.with_file_name(name))
+        let mut path = prefix.to_owned();
+        path.push(format!("{power:02}.ptau"));
+        (power, PathBuf::from(path))
     };
     let outputs: Vec<_> = (1..powers.power()).map(path_for).collect();
     outputs.iter().try_for_each(|(_, path)| check_place_for_powers(&Target::Path(path)))?;

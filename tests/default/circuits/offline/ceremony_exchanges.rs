@@ -139,6 +139,7 @@ fn only_a_checked_key_in_bellmans_format_gets_a_secret() {
         folder.says(0, "zkib old.zkey 2 new.zkey -n=Ann", "New contributions: 3");
         // This is the last check, so the contributions and all other points have passed.
         folder.says(1, "zkv circuit.r1cs cut.ptau new.zkey", "the spare point");
+        folder.says(0, "zkv circuit.r1cs cut.ptau new.zkey --allow-test-key", "for tests only");
     }
 }
 

@@ -3,7 +3,7 @@
 use super::*;
 use crate::circuits::as_shipped::fixture;
 use std::fs::{self, File};
-use zkpnet_circom::R1cs;
+use zkpnet_circom::{Part, R1cs, Zkey};
 use zkpnet_test_support::succeeded;
 
 const CHECKED: &str = "--r1cs circuits --ptau pot.ptau";
@@ -52,6 +52,7 @@ fn each_participant_publishes_one_hash_and_each_key_has_its_own_secret() {
         let said = folder.ends(0, &format!("zkey beacon 1 2 decade 10 {expect}"));
         assert!(said.contains("3 of 3: c") && said.matches("Hash").count() == 1, "{said}");
 
+        folder.says(0, &format!("zkey verify circuits pot.ptau 2 {expect}"), "round #1 of 2");
         let verified = json_of(&folder, &format!("zkey verify circuits pot.ptau 2 {expect}"));
         let rounds = verified["rounds"].as_array().unwrap();
         assert_eq!(Vec::from_iter(rounds[..2].iter().map(hash_of)), [first, hash_of(&ann)]);
@@ -110,7 +111,7 @@ fn a_repeated_run_keeps_only_the_keys_that_its_user_has_made() {
     let line = format!("zkey contribute 0 1 {CHECKED} --name=Ann");
     let whole = json_of(&folder, &line);
     assert_eq!(json_of(&folder, &line), whole);
-    // The run has ended after `a`, and somebody else has put their own `c` into its folder.
+    // The run has ended after `a`, and its folder has a `c` from another participant.
     fs::remove_file(folder.path("1/b.zkey")).unwrap();
     let other = tempfile::tempdir().unwrap();
     let mut plant = folder.command("zkey contribute 0/c.zkey 1/c.zkey --name=Ann --unchecked");
@@ -132,4 +133,25 @@ fn a_folder_on_bn254_gets_one_warning_and_wrong_places_are_refused() {
     folder.says(1, "groth16 setup circuits/a.r1cs pot.ptau a.zkey --json", "needs a folder");
     folder.copy(&folder.path("0/a.zkey"), "fresh/stray.zkey");
     folder.says(1, "groth16 setup circuits pot.ptau fresh", "stray.zkey");
+}
+
+#[test]
+fn a_key_that_shares_the_check_of_the_powers_is_still_compared_with_them() {
+    let (folder, _) = with_first_keys("bls12381");
+    folder.ends(0, "zkey contribute 0 1");
+    // The circuits `a` and `c` are equal, so the lists H of their keys differ only by the secret.
+    let list_h = |name: &str| {
+        let mut key = Zkey::open(File::open(folder.path(name)).unwrap()).unwrap();
+        let mut section = key.part(Part::H).unwrap();
+        let mut list = vec![0; section.left() as usize];
+        section.fill(&mut list).unwrap();
+        list
+    };
+    let own = list_h("1/c.zkey");
+    let mut changed = key(&folder, "1/c");
+    let start = changed.windows(own.len()).position(|bytes| bytes == own).unwrap();
+    changed[start..][..own.len()].copy_from_slice(&list_h("1/a.zkey"));
+    folder.write("1/c.zkey", changed);
+    let said = folder.ends(1, "zkey verify circuits pot.ptau 1");
+    assert!(said.contains("circuit c") && said.contains("list H does not follow"), "{said}");
 }
