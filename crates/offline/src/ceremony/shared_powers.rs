@@ -12,8 +12,10 @@ use zkpnet_prover::files::Reader;
 #[derive(Clone)]
 pub(crate) struct SharedPowers {
     pub(super) input: Input,
-    opened: Rc<RefCell<Option<(Ptau<Reader>, CheckedPowers)>>>,
+    opened: Rc<RefCell<Option<Opened>>>,
 }
+
+type Opened = (Ptau<Reader>, CheckedPowers);
 
 impl SharedPowers {
     pub(crate) fn new(input: Input) -> Self {
