@@ -29,7 +29,7 @@ impl CircuitFiles {
             }
         }
         for folder in &folders {
-            let found = files_in(folder)?;
+            let found = self.of_one_circuit(files_in(folder)?);
             // A .ptau beside the files need not be that of the key, and checking it takes long.
             for (kind, slot) in self.0.iter_mut().enumerate().take(4).filter(|(_, it)| it.is_none())
             {
@@ -55,6 +55,17 @@ impl CircuitFiles {
             bail!("a ceremony is checked with three files: the .ptau, the .zkey and the .r1cs");
         }
         Ok(self)
+    }
+
+    /// In a folder of several circuits, a file that was named selects the one with its name.
+    fn of_one_circuit(&self, mut files: Vec<PathBuf>) -> Vec<PathBuf> {
+        let name = self.name();
+        let has_name = |file: &PathBuf| file.file_stem().is_some_and(|stem| *stem == *name);
+        let circuits = of_kind(&files, 0);
+        if circuits.len() > 1 && circuits.into_iter().any(has_name) {
+            files.retain(has_name);
+        }
+        files
     }
 
     /// Names a key or a generator that is missing only because it is in another form. With an
@@ -228,6 +239,18 @@ mod tests {
         let expected = ["pay.r1cs", "pay_js/pay.wasm", "pay.SYM", "1.zkey"].map(path);
         assert!(found.named().map(|(_, file)| file).eq(&expected), "{found:?}");
         assert_eq!((found.name().as_str(), found.forgotten_generator()), ("pay", None));
+    }
+
+    #[test]
+    fn a_named_key_selects_its_circuit_among_several() {
+        let folder = folder(&["pay.r1cs", "pay_js/pay.wasm", "vote.r1cs", "vote.sym"]);
+        let path = |file: &str| folder.path().join(file);
+        let with_key = |key: &str| CircuitFiles::default().with(&[path(""), path(key)]);
+        let found = with_key("keys/pay.zkey").unwrap();
+        let expected = ["pay.r1cs", "pay_js/pay.wasm", "keys/pay.zkey"].map(path);
+        assert!(found.named().map(|(_, file)| file).eq(&expected), "{found:?}");
+        let refused = with_key("final.zkey").unwrap_err().to_string();
+        assert!(refused.contains("several .r1cs files"), "{refused}");
     }
 
     #[test]

@@ -24,7 +24,7 @@ pub(super) fn open<T>(
 
 pub(super) fn unusable(file: &Input, error: &LoadError) -> anyhow::Error {
     match error.is_of_system() {
-        true => anyhow!("cannot read {file}: {}", error.reason),
+        true => anyhow!("cannot read {file}: {}", error.reason.trim_prefix("cannot be read: ")),
         false => Coded::of_file(error, format!("{file} {}", error.reason)).into(),
     }
 }
