@@ -57,12 +57,12 @@ impl CircuitFiles {
         Ok(self)
     }
 
-    /// In a folder of several circuits, a file that was named selects the one with its name.
+    /// In a folder of several circuits, a named key or generator selects the one with its name.
     fn of_one_circuit(&self, mut files: Vec<PathBuf>) -> Vec<PathBuf> {
         let name = self.name();
         let has_name = |file: &PathBuf| file.file_stem().is_some_and(|stem| *stem == *name);
         let circuits = of_kind(&files, 0);
-        if circuits.len() > 1 && circuits.into_iter().any(has_name) {
+        if self.0[0].is_none() && circuits.len() > 1 && circuits.into_iter().any(has_name) {
             files.retain(has_name);
         }
         files
@@ -251,6 +251,10 @@ mod tests {
         assert!(found.named().map(|(_, file)| file).eq(&expected), "{found:?}");
         let refused = with_key("final.zkey").unwrap_err().to_string();
         assert!(refused.contains("several .r1cs files"), "{refused}");
+        // Named constraints leave no doubt, so the folder's only key can have any name.
+        std::fs::write(path("final.zkey"), "x").unwrap();
+        let found = CircuitFiles::default().with(&[path(""), path("vote.r1cs")]).unwrap();
+        assert_eq!(found.named().last(), Some(("zkey", path("final.zkey").as_path())));
     }
 
     #[test]
