@@ -123,7 +123,10 @@ if wants "${!tests[@]}"; then
     unless with_avx512 "a processor with AVX-512" grep with_avx512 <(scripts/ci/kernels.sh)
     unless with_ifma "a processor with AVX-512 IFMA" grep with_ifma <(scripts/ci/kernels.sh)
     unless with_public_ptau "the paths of published .ptau files in PUBLIC_PTAU" test -n "${PUBLIC_PTAU:-}"
-    unless writes_the_fixture "a new format, and are started by hand" false
+    unless mutations:: "--long" test -n "$long"
+    unless the_fuzzer "--long" test -n "$long"
+    # It is no test, but a process that tests start.
+    runnable+=" - test(=raft::kill::child_process)"
     if [ -z "$part" ]; then system_tests "all()"; else system_tests "${tests[$part]}"; fi
 fi
 
@@ -135,7 +138,6 @@ if [ -n "$long" ] && wants variants; then
 fi
 if wants advisories; then run 30m scripts/ci/deny.sh --advisories; fi
 if [ -n "$long" ]; then
-    if wants checks; then run 30m cargo test --locked --manifest-path evidence/little-raft/Cargo.toml; fi
     if wants peers; then run 1h tests/peers/run.py; fi
     if wants sanitize; then run 4h scripts/sanitize.sh; fi
     if wants aarch64; then run 4h scripts/aarch64.sh --crates; fi

@@ -22,7 +22,7 @@ done
 build="${CARGO_TARGET_DIR:-target}/wasm"
 options=(--locked --quiet --package zkpnet-wasm --target "$target" --profile wasm --target-dir "$build")
 # Relaxed SIMD is on only in the functions of its kernel.
-export RUSTFLAGS=-Ctarget-feature=+simd128 CC_wasm32_unknown_unknown=clang
+export RUSTFLAGS='-Ctarget-feature=+simd128 --cfg getrandom_backend="custom"' CC_wasm32_unknown_unknown=clang
 if [ $# = 1 ]; then cargo clippy "${options[@]}" -- -Dwarnings; fi
 cargo rustc "${options[@]}" -- -Cstrip=symbols -Clink-arg=--compress-relocations
 node bindings/wasm/bundle.mjs "$build/$target/wasm/zkpnet_wasm.wasm"

@@ -8,11 +8,12 @@
 #[path = "memory/busy_service.rs"]
 mod busy_service;
 
-use bellman::groth16::{Parameters, generate_random_parameters};
 use bellman::{Circuit, ConstraintSystem, SynthesisError};
+use bellman_groth16::{Parameters, generate_random_parameters};
 use blstrs::{Bls12, Scalar};
+use getrandom::SysRng;
 use num_bigint::BigUint;
-use rand_core::OsRng;
+use rand_core::UnwrapErr;
 use rayon::ThreadPoolBuilder;
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::io::Cursor;
@@ -93,7 +94,7 @@ impl Circuit<Scalar> for Bits {
 fn bytes_of_a_proof(prover: &Prover, circuit: impl Fn() -> AnyKind) -> u64 {
     let before = USED.load(Ordering::Relaxed);
     PEAK.store(before, Ordering::Relaxed);
-    let (rng, stop) = (&mut OsRng, Stop::new());
+    let (rng, stop) = (&mut UnwrapErr(SysRng), Stop::new());
     match circuit() {
         AnyKind::Merkle(circuit) => drop(prover.prove(circuit, rng, &stop).unwrap()),
         AnyKind::Bits(circuit) => drop(prover.prove(circuit, rng, &stop).unwrap()),
@@ -163,7 +164,7 @@ fn a_proof_takes_no_more_memory_than_is_set_aside_for_it_and_not_much_less() {
     for name in &names[..usual_or_long(1, 3)] {
         let spec = catalog::find(name).unwrap();
         let mut bytes = Vec::new();
-        ProvingKey::generate(spec, &mut OsRng).unwrap().write(&mut bytes).unwrap();
+        ProvingKey::generate(spec, &mut UnwrapErr(SysRng)).unwrap().write(&mut bytes).unwrap();
         let parameters = Parameters::read(&bytes[..], false).unwrap();
         drop(bytes);
         let input = witness(spec.depth);
@@ -187,7 +188,7 @@ fn a_proof_about_bits_takes_no_more_memory_than_is_set_aside_for_it() {
     let circuit = Bits { count: 6000, seed: Some(3) };
     let blank = Bits { seed: None, ..circuit.clone() };
     let parameters: Parameters<Bls12> =
-        generate_random_parameters(blank.clone(), &mut OsRng).unwrap();
+        generate_random_parameters(blank.clone(), &mut UnwrapErr(SysRng)).unwrap();
     assert_bounds(
         "bits",
         |instructions| Prover::with_instructions(blank.clone(), &parameters, instructions).unwrap(),
@@ -219,7 +220,14 @@ fn squares(wires: u32) -> [Cursor<Vec<u8>>; 2] {
     };
     let mut files: [Cursor<Vec<u8>>; 2] = Default::default();
     r1cs.write(&mut files[0]).unwrap();
-    generate(&r1cs, &mut files[1], &mut OsRng, &KeygenProgress::default(), &Stop::new()).unwrap();
+    generate(
+        &r1cs,
+        &mut files[1],
+        &mut UnwrapErr(SysRng),
+        &KeygenProgress::default(),
+        &Stop::new(),
+    )
+    .unwrap();
     files
 }
 
@@ -280,7 +288,7 @@ fn the_estimate_for_a_large_key_is_close_above_the_peak_of_its_load_and_a_proof(
     PEAK.store(before, Ordering::Relaxed);
     pool.build().unwrap().install(|| {
         let prover = circom::Prover::load(&r1cs, key, PointChecks::AlreadyDone).unwrap();
-        prover.prove(&witness.clone(), &mut OsRng, &Stop::new()).unwrap();
+        prover.prove(&witness.clone(), &mut UnwrapErr(SysRng), &Stop::new()).unwrap();
     });
     let peak = PEAK.load(Ordering::Relaxed) - before;
     assert!((peak..peak * 13 / 10).contains(&estimate), "took {peak} bytes, of {estimate}");

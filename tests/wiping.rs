@@ -3,13 +3,14 @@
 
 #![allow(clippy::unwrap_used, missing_docs)]
 
-use bellman::groth16::{Parameters, generate_random_parameters};
 use bellman::{Circuit, ConstraintSystem, SynthesisError};
+use bellman_groth16::{Parameters, generate_random_parameters};
 use blst::blst_fr;
 use blstrs::{Bls12, Scalar};
 use ff::{Field, PrimeField};
+use getrandom::SysRng;
 use rand_chacha::ChaCha20Rng;
-use rand_core::{OsRng, SeedableRng};
+use rand_core::{SeedableRng, UnwrapErr};
 use rayon::ThreadPoolBuilder;
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::UnsafeCell;
@@ -170,8 +171,8 @@ fn a_proof_overwrites_all_memory_that_it_gives_back() {
     let _serial = serial();
     let blank = Squares { steps: 1000, first: None };
     let parameters: Parameters<Bls12> =
-        generate_random_parameters(blank.clone(), &mut OsRng).unwrap();
-    let circuit = Squares { first: Some(Scalar::random(&mut OsRng)), ..blank.clone() };
+        generate_random_parameters(blank.clone(), &mut UnwrapErr(SysRng)).unwrap();
+    let circuit = Squares { first: Some(Scalar::random(&mut UnwrapErr(SysRng))), ..blank.clone() };
     // The pools live until the end of the test. A thread that ends leaves lists of functions to
     // call, and another thread frees these lists at some later time.
     let pools =
@@ -183,8 +184,12 @@ fn a_proof_overwrites_all_memory_that_it_gives_back() {
                 prover.make_tables(&parameters, 8 << 20);
             }
             for pool in &pools {
-                let prove =
-                    || prover.prove(circuit.clone(), &mut OsRng, &Stop::new()).map(|_| ()).unwrap();
+                let prove = || {
+                    prover
+                        .prove(circuit.clone(), &mut UnwrapErr(SysRng), &Stop::new())
+                        .map(|_| ())
+                        .unwrap()
+                };
                 // The first proof makes data that all proofs share, and the second the verifier's
                 // tables of the key's points. That data does not count.
                 pool.install(prove);
@@ -206,9 +211,10 @@ fn a_proof_overwrites_all_memory_that_it_gives_back() {
 fn no_memory_that_is_given_back_holds_the_leaf_or_its_path() {
     let _serial = serial();
     let key =
-        ProvingKey::generate(catalog::find("merkle-poseidon-4").unwrap(), &mut OsRng).unwrap();
+        ProvingKey::generate(catalog::find("merkle-poseidon-4").unwrap(), &mut UnwrapErr(SysRng))
+            .unwrap();
     let mut leaves: Vec<Bytes32> =
-        (0..9).map(|_| Bytes32::from_scalar(&Scalar::random(&mut OsRng))).collect();
+        (0..9).map(|_| Bytes32::from_scalar(&Scalar::random(&mut UnwrapErr(SysRng)))).collect();
     let witness = MerkleWitness::open(&leaves, 5).unwrap();
     let secrets = witness.path.iter().chain(&leaves).flat_map(|bytes| {
         forms_of(&bytes.to_scalar::<Scalar>().unwrap())
@@ -229,7 +235,7 @@ fn no_memory_that_is_given_back_holds_the_leaf_or_its_path() {
         let input = CircuitInput::MerklePoseidon(witness);
         input.check(key.circuit()).unwrap();
         let proof = key.prove(&input).unwrap();
-        assert_eq!(key.verifying_key().verify(&proof, &[root]), Ok(true));
+        assert_eq!(key.verifying_key().verify(proof.as_bytes(), &[root]), Ok(true));
         // The leaves themselves belong to the caller, which has to overwrite them.
         leaves.fill(Bytes32::new([0; 32]));
         leaves = Vec::new();
@@ -310,7 +316,7 @@ fn no_memory_that_a_contribution_gives_back_holds_its_secrets() {
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: mapped blocks")]
 #[allow(unsafe_code)]
 fn the_programs_large_blocks_never_overlap_and_are_reused_only_as_zeros() {
-    use rand_core::RngCore as _;
+    use rand_core::Rng as _;
     let allocator = zkpnet_allocator::Wiping(mimalloc::MiMalloc);
     let _serial = serial();
     let (mut rng, mut blocks) = (ChaCha20Rng::seed_from_u64(3), Vec::new());

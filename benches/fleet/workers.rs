@@ -1,7 +1,7 @@
 //! Simulated workers. They report a proof that was made once.
 
 use rand_chacha::ChaCha20Rng;
-use rand_core::{RngCore, SeedableRng};
+use rand_core::{Rng, SeedableRng};
 use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
@@ -10,8 +10,8 @@ use std::time::{Duration, Instant};
 use tokio::sync::mpsc;
 use zkpnet_actors::coordinator::worker_registry::{Heartbeat, News, Order, Register, Report};
 use zkpnet_actors::runtime::AskError;
-use zkpnet_actors::worker::session::{CallError, Coordinator};
 use zkpnet_ledger::{CircuitId, WorkerId};
+use zkpnet_worker::session::{CallError, Coordinator};
 
 /// Counters over several workers.
 #[derive(Default)]

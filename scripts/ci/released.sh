@@ -8,7 +8,7 @@ set -euo pipefail
 cd "$(dirname "$0")/../.."
 [ $# -le 1 ] || { echo "usage: $0 [COMMIT]" >&2; exit 2; }
 
-last=d6365a7f1a8c5cff9ee8d1fd1997399a56f2f03d
+last=009496f66eb8d527fb3eb4c5a3e7ca0bfdca7adb
 release=${1:-$last}
 if ! commit=$(git rev-parse --quiet --verify "$release^{commit}"); then
     echo "the Git history lacks the release $release; in a shallow clone, run: git fetch --unshallow --tags" >&2

@@ -1,5 +1,5 @@
-//! The running parts of a node: a [`coordinator`] and a [`worker`]. A single node runs both. They
-//! share the [`runtime`], whose supervisor restarts actors and periodic loops.
+//! The [`coordinator`], and the [`runtime`] that it shares with the crate `zkpnet-worker`. The
+//! runtime's supervisor restarts actors and periodic loops.
 //!
 //! A component with a state or a queue of its own is an actix actor with typed messages. Other code
 //! uses it through its handle. What needs no actor, such as a read of the ledger, is a plain
@@ -11,4 +11,3 @@
 pub mod coordinator;
 pub mod runtime;
 pub mod self_test;
-pub mod worker;

@@ -1,7 +1,7 @@
 //! Which members lack which files.
 
+use zkpnet_ledger::UsedBlob;
 use zkpnet_macros::{api_object, api_response};
-use zkpnet_store::UsedBlob;
 
 /// A key, a file of a circuit, or a large input.
 #[api_object(as = ClusterFile)]

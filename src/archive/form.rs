@@ -142,13 +142,9 @@ pub(super) const TASK_COLUMNS: &str = "\
 /// The further columns of a task.
 pub(super) const TIME_COLUMNS: &str = "t.submitted_by, t.cpu_us, t.waiting_ms, t.fetching_ms, \
     t.loading_ms, t.witness_ms, t.proof_ms, t.gpu_us";
-/// What stands for them during an upgrade, when the schema still has version 4 or 2.
-pub(super) const OLD_TIME_COLUMNS: [&str; 2] = [
-    "t.submitted_by, t.cpu_us, t.waiting_ms, t.fetching_ms, t.loading_ms, t.witness_ms, \
-     t.proof_ms, NULL::bigint AS gpu_us",
-    "NULL::text AS submitted_by, NULL::bigint AS cpu_us, NULL::bigint AS waiting_ms, \
-     NULL::bigint AS gpu_us",
-];
+/// What stands for them during an upgrade, while the schema has version 4.
+pub(super) const OLD_TIME_COLUMNS: &str = "t.submitted_by, t.cpu_us, t.waiting_ms, t.fetching_ms, \
+    t.loading_ms, t.witness_ms, t.proof_ms, NULL::bigint AS gpu_us";
 
 /// The attempts and labels of `t`. They are read in the task's own statement, so that all are from
 /// the same moment.
@@ -166,8 +162,7 @@ pub(super) const PARTS_OF_TASK: &str = "CROSS JOIN LATERAL (SELECT \
     array_agg(value ORDER BY name) AS label_values FROM labels \
     WHERE task_id = t.id) AS l";
 
-/// A row of `labels` that no client can make. A new column would need a new version of the schema,
-/// which coordinators of the last release refuse during an upgrade.
+/// A row of `labels` that no client can make.
 pub(super) const OUTPUTS_CHECKED: &str = ":outputs_checked";
 
 /// What is wrong with a row.

@@ -43,8 +43,7 @@ impl ArchiveStore {
     /// a schema that it does not know.
     pub async fn migrate_for(&self, rules: RulesVersion) -> Result<(), ArchiveError> {
         let version = match rules.0 {
-            ..=8 => 2,
-            9 => 4,
+            ..=9 => 4,
             10.. => MIGRATIONS.len(),
         };
         let connections = &self.connections;

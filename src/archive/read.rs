@@ -287,10 +287,8 @@ pub(super) async fn rows(
 ) -> Result<Vec<Row>, ArchiveError> {
     let failed = |error| ArchiveError::from_driver(operation, &error);
     let mut prepared = client.prepare_cached(query).await;
-    for columns in OLD_TIME_COLUMNS {
-        if prepared.as_ref().is_err_and(|error| error.code() == Some(&SqlState::UNDEFINED_COLUMN)) {
-            prepared = client.prepare_cached(&query.replace(TIME_COLUMNS, columns)).await;
-        }
+    if prepared.as_ref().is_err_and(|error| error.code() == Some(&SqlState::UNDEFINED_COLUMN)) {
+        prepared = client.prepare_cached(&query.replace(TIME_COLUMNS, OLD_TIME_COLUMNS)).await;
     }
     let prepared = prepared.map_err(failed)?;
     client.query(&prepared, parameters).await.map_err(failed)

@@ -9,10 +9,10 @@ use super::inventory::may_hide_input;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read;
 use std::path::Path;
-use zkpnet_ledger::{BlobId, Digest, Ledger, Need, TaskId};
+use zkpnet_ledger::{BlobId, Digest, Ledger, Need, TaskId, UsedBlob};
 use zkpnet_raft::{ImageSummary, read_image};
 use zkpnet_sealing::{DataKey, InputFile};
-use zkpnet_store::{UsedBlob, digest_of_sent_key, sha256};
+use zkpnet_store::{digest_of_sent_key, sha256};
 
 /// A backup whose parts are undamaged.
 pub struct Checked {

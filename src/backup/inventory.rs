@@ -6,11 +6,10 @@
 use super::container::KeysIncluded;
 use std::collections::{BTreeMap, BTreeSet};
 use zkpnet_ledger::{
-    BlobId, BlobRecord, CircuitId, Digest, Purpose, Record, Task, TaskId, TaskStatus,
+    BlobId, BlobRecord, CircuitId, Digest, Purpose, Record, Task, TaskId, TaskStatus, UsedBlob,
 };
 use zkpnet_raft::{LedgerImage, StoreError};
 use zkpnet_sealing::{DataKey, InputFile};
-use zkpnet_store::UsedBlob;
 
 #[derive(Debug)]
 pub(super) struct Inventory {

@@ -9,10 +9,10 @@ use std::fs::File;
 use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
 use zkpnet_base::system::make_private_folder;
-use zkpnet_ledger::{BlobId, Ledger, TaskId, TaskStatus};
+use zkpnet_ledger::{BlobId, Ledger, TaskId, TaskStatus, UsedBlob};
 use zkpnet_raft::{ClusterId, Founder, RestorePlan, StartError, state_hash_of};
 use zkpnet_sealing::{DataKey, OpenError};
-use zkpnet_store::{Holding, SENT_KEY_BYTES_MAX, Store, UsedBlob};
+use zkpnet_store::{Holding, SENT_KEY_BYTES_MAX, Store};
 
 /// The target of a restore.
 #[derive(Clone, Debug, PartialEq, Eq)]

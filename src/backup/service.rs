@@ -19,11 +19,11 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use tokio::runtime::Handle;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use zkpnet_base::common::millis;
-use zkpnet_ledger::{BlobId, Digest, Ledger};
+use zkpnet_ledger::{BlobId, Digest, Ledger, UsedBlob};
 use zkpnet_raft::{ImageError, LedgerImage, RaftService};
 use zkpnet_sealing::DataKey;
 use zkpnet_store::bucket::Prefix;
-use zkpnet_store::{Holding, Store, UsedBlob};
+use zkpnet_store::{Holding, Store};
 
 /// Size of a piece.
 const PIECE_BYTES: usize = 256 << 10;

@@ -10,10 +10,10 @@ use std::collections::BTreeSet;
 use std::io::{self, Write};
 use std::path::Path;
 use std::sync::Arc;
-use zkpnet_ledger::{BlobId, BlobKind, CircuitId, Digest};
+use zkpnet_ledger::{BlobId, BlobKind, CircuitId, Digest, UsedBlob};
 use zkpnet_raft::LedgerImage;
 use zkpnet_store::bucket::{BucketError, Prefix};
-use zkpnet_store::{Name, Store, UsedBlob};
+use zkpnet_store::{Name, Store};
 
 /// Maximum number of bytes of a blob in memory.
 const BLOB_PIECE_BYTES: usize = 4 << 20;

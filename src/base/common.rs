@@ -1,6 +1,7 @@
 //! Small helpers that all modules share.
 
-use rand_core::{OsRng, RngCore as _};
+use getrandom::SysRng;
+use rand_core::{Rng as _, UnwrapErr};
 use std::time::Duration;
 
 /// Longest address in bytes: a host name of 253 characters, a colon and a port.
@@ -23,7 +24,7 @@ impl Pause {
     pub fn next_length(&mut self) -> Duration {
         let half = self.length / 2;
         self.length = (self.length * 2).min(self.max);
-        half + half * (OsRng.next_u32() % 1024) / 1023
+        half + half * (UnwrapErr(SysRng).next_u32() % 1024) / 1023
     }
 }
 

@@ -4,7 +4,8 @@ use super::leaves::read_leaves;
 use super::{Failure, Format, Printer, Verdict};
 use blstrs::Scalar;
 use ff::Field as _;
-use rand_core::OsRng;
+use getrandom::SysRng;
+use rand_core::UnwrapErr;
 use serde_json::json;
 use std::path::PathBuf;
 use zkpnet_builtin::membership::commitment;
@@ -54,7 +55,7 @@ pub(super) fn run(args: &MerkleArgs) -> Result<Verdict, Failure> {
 }
 
 fn member(args: &MemberArgs) -> Result<Verdict, Failure> {
-    let secret = Scalar::random(OsRng);
+    let secret = Scalar::random(&mut UnwrapErr(SysRng));
     let [secret, leaf] = [secret, commitment(secret)].map(|value| Bytes32::from_scalar(&value));
     Printer::new(args.output).print(&json!({"secret": secret, "leaf": leaf}), |_| {
         format!("secret  {secret}\nleaf    {leaf}")

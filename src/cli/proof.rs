@@ -15,7 +15,7 @@ use zkpnet_groth16::circom::{Proof, Verifier};
 use zkpnet_ledger::Digest;
 use zkpnet_offline::test_keys::TestKeyOption;
 use zkpnet_offline::typed_file::read_json;
-use zkpnet_proof::{AnyVerifyingKey, Bytes32, ProofBytes, catalog, verify_independently};
+use zkpnet_proof::{Bytes32, ProofBytes, VerifyingKey, catalog, verify_independently};
 use zkpnet_prover::{read_proof, read_signals};
 
 /// Arguments of `zkpnet proof`.
@@ -88,7 +88,7 @@ fn verify(args: &VerifyArgs) -> anyhow::Result<Finding> {
 struct Key {
     verifier: Verifier,
     /// The key in the form that `bls12_381` checks proofs with, if it has one.
-    independent: Option<AnyVerifyingKey>,
+    independent: Option<VerifyingKey>,
     /// `None` for a key of snarkjs.
     about: Option<About>,
 }
@@ -119,15 +119,15 @@ impl Key {
         ensure!(!circuit.is_empty(), "the key file has no `circuit`");
         let bytes = hex::decode(digits.trim())
             .map_err(|_| anyhow!("`verifying_key` is not hexadecimal"))?;
-        let is_bn254 = encoding == AnyVerifyingKey::BN254_ENCODING;
+        let is_bn254 = encoding == VerifyingKey::BN254_ENCODING;
         let curve = if is_bn254 { Curve::Bn254 } else { Curve::Bls12_381 };
         let verifier = test_keys
             .load(|choice| Verifier::from_bytes_with(curve, &bytes, choice))
             .context("the key file holds no verifying key that can be used")?;
-        let bytes = AnyVerifyingKey::bytes_of_answer(&encoding, bytes);
+        let bytes = VerifyingKey::bytes_of(&verifier);
         let digest = Digest::of(&bytes).to_string();
         same_digest("the key file", &member(file, "digest"), &digest)?;
-        let independent = (!is_bn254).then(|| AnyVerifyingKey::from_bytes(&bytes).ok()).flatten();
+        let independent = (!is_bn254).then(|| VerifyingKey::from_bellman(&bytes).ok()).flatten();
         let names = input_names(file, &circuit);
         let names = names.filter(|names| names.len() == verifier.public_signals());
         Ok(Self { verifier, independent, about: Some(About { circuit, digest, names }) })
@@ -135,7 +135,7 @@ impl Key {
 
     /// The error says why the proof is not valid.
     fn verify(&self, proof: &[u8], inputs: &[Bytes32]) -> anyhow::Result<()> {
-        let holds = if let Some(AnyVerifyingKey::Bls12_381(key)) = &self.independent {
+        let holds = if let Some(key) = &self.independent {
             verify_independently(key, &hex::encode(proof).parse::<ProofBytes>()?, inputs)?
         } else {
             let signals: Vec<[u8; 32]> = inputs.iter().map(|it| reversed(*it.as_bytes())).collect();

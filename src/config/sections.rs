@@ -13,7 +13,7 @@ use super::values::{
 };
 use std::path::PathBuf;
 use std::time::Duration;
-use zkpnet_gpu::cards::Choice;
+use zkpnet_system::device_choice::Choice;
 
 section! {
     /// This coordinator's identity.
@@ -167,7 +167,7 @@ section! {
     snapshot_log_bytes: ByteSize = Same("64MiB"), Between("1MiB", "16GiB"), Roles::LEDGER;
     /// Newest version of the ledger's rules that this coordinator supports. If not set: the newest
     /// of its release. An older version keeps the whole cluster on it, which allows a downgrade.
-    ledger_rules_max: Option<u32> = Unset, Between("8", "1000000"), Roles::LEDGER;
+    ledger_rules_max: Option<u32> = Unset, Between("9", "1000000"), Roles::LEDGER;
     /// Most commands in one log entry.
     batch_commands_max: u32 = Same("256"), Between("1", "65536"), Roles::LEDGER;
     /// Largest log entry, unless a single command is larger.

@@ -16,7 +16,8 @@ use actix_web::dev::{Payload, ServiceRequest};
 use actix_web::http::Method;
 use actix_web::http::header::{AUTHORIZATION, HeaderMap};
 use actix_web::{FromRequest, HttpMessage, HttpRequest, web};
-use rand_core::{OsRng, RngCore};
+use getrandom::SysRng;
+use rand_core::{Rng, UnwrapErr};
 use std::fmt::Display;
 use std::future::{Ready, ready};
 use std::sync::Arc;
@@ -527,9 +528,9 @@ pub(super) struct NewKey {
 
 impl NewKey {
     pub(super) fn random() -> Self {
-        let id = KeyId(OsRng.next_u64());
+        let id = KeyId(UnwrapErr(SysRng).next_u64());
         let mut secret = Zeroizing::new([0; SECRET_BYTES]);
-        OsRng.fill_bytes(secret.as_mut());
+        UnwrapErr(SysRng).fill_bytes(secret.as_mut());
         let secret = Zeroizing::new(hex::encode(secret.as_ref()));
         let text = Zeroizing::new(format!("{PREFIX}{}_{}", id_text(id), *secret));
         let digest = Digest(*digest_of(&text).as_bytes());

@@ -3,7 +3,8 @@
 //! Such a caller could time a proof by polling figures that change when it starts and ends. So they
 //! are read in the background, at moments that the caller can neither choose nor predict.
 
-use rand_core::{OsRng, RngCore};
+use getrandom::SysRng;
+use rand_core::{Rng, UnwrapErr};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{Mutex, watch};
@@ -47,7 +48,7 @@ impl<T: Clone + 'static> Sampled<T> {
         *samples = Some(receiver);
         actix_rt::spawn(async move {
             while !sender.is_closed() {
-                let pause = PAUSE_MS_MIN + OsRng.next_u64() % PAUSE_MS_MIN;
+                let pause = PAUSE_MS_MIN + UnwrapErr(SysRng).next_u64() % PAUSE_MS_MIN;
                 tokio::time::sleep(Duration::from_millis(pause)).await;
                 sender.send_replace(take().await);
             }

@@ -383,7 +383,7 @@ pub enum Reported {
 
 impl AttemptReport {
     /// The command that does the same, but charges nothing.
-    pub(super) fn without_effort(&self) -> Command {
+    pub fn without_effort(&self) -> Command {
         let Self { task, attempt, worker, end, at, .. } = self.clone();
         match end {
             Reported::Proof(result) => Command::CompleteTask { task, attempt, worker, result, at },

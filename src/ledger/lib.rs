@@ -89,6 +89,7 @@ mod turns;
 mod unread;
 mod usage;
 mod usage_table;
+mod used_blob;
 mod version_name;
 mod versions;
 mod webhooks;
@@ -156,6 +157,7 @@ pub use task::{
 };
 pub use usage::USAGE_DAYS_MAX;
 pub use usage_table::{Day, UsageKey, UsageRow, UsageTotals};
+pub use used_blob::UsedBlob;
 pub use version_name::{VersionName, VersionNameError};
 pub use versions::Needs;
 pub use webhooks::{

@@ -260,12 +260,6 @@ impl Ledger {
         self.meta == Meta::default()
     }
 
-    /// Whether the cluster has left the last release behind, and so cannot go back to it.
-    #[must_use]
-    pub const fn is_upgraded(&self) -> bool {
-        self.rules.has_no_old_coordinators()
-    }
-
     /// Also adopts a version that this build does not know. The state machine then stops, because
     /// this build cannot decide about the commands that follow.
     pub(super) fn raise_rules(&mut self, to: RulesVersion, effects: &mut Effects) -> Decision {

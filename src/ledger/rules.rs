@@ -22,7 +22,7 @@ impl RulesVersion {
     /// Every log begins under these rules.
     pub const FIRST: Self = Self(1);
     /// A leader raises older rules before it serves.
-    pub const OLDEST_SERVED: Self = Self(8);
+    pub const OLDEST_SERVED: Self = Self(9);
     pub const NEWEST: Self = Self(10);
 
     /// Whether a leader may propose clients' commands under these rules.
@@ -102,8 +102,6 @@ impl RulesVersion {
         9 keeps_revisions,
         /// Every worker reads all files of circuits. Before, the oldest workers got only some.
         9 has_no_old_workers,
-        /// No member can run a release whose newest rules are 8.
-        9 has_no_old_coordinators,
         /// A task is stored in one record, and submitted by one command.
         9 has_one_task_record,
         /// Workers can be restricted, and a tenant can have its own workers and retention.

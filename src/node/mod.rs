@@ -38,9 +38,6 @@ use zkpnet_actors::coordinator::key_keeper::KeygenExecutor;
 use zkpnet_actors::coordinator::raft_node::RaftNodeHandle;
 use zkpnet_actors::coordinator::tasks::TasksHandle;
 use zkpnet_actors::runtime::CpuPool;
-use zkpnet_actors::worker::preparer::Preparer;
-use zkpnet_actors::worker::prover_pool::{CurrentCircuit, ProverPool};
-use zkpnet_actors::worker::session::{Session, SessionHandle};
 use zkpnet_config::{Config, is_mistake};
 use zkpnet_http::{self as http, RunningServer};
 use zkpnet_proof::FileError;
@@ -48,6 +45,9 @@ use zkpnet_raft::{
     AdminError, InProcessNetwork, Member, NodeId, RaftService, Refusal, StartError, UnjoinedError,
 };
 use zkpnet_sealing::DataKeyError;
+use zkpnet_worker::preparer::Preparer;
+use zkpnet_worker::prover_pool::{CurrentCircuit, ProverPool};
+use zkpnet_worker::session::{Session, SessionHandle};
 
 /// Time limit for the node to become ready, that is, for its built-in worker to be registered.
 const READY_LIMIT: Duration = Duration::from_secs(60);

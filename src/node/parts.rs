@@ -1,7 +1,6 @@
 //! Converts the configuration to the settings of the parts.
 
 use super::NodeError;
-use rand_core::{OsRng, RngCore as _};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -14,8 +13,6 @@ use zkpnet_actors::coordinator::tasks::Patience;
 use zkpnet_actors::coordinator::worker_registry::LeaseTimes;
 use zkpnet_actors::runtime::Loops;
 use zkpnet_actors::runtime::SupervisorHandle;
-use zkpnet_actors::worker::prover_pool::{CurrentCircuit, Groth16Prover, Limits, Preloader};
-use zkpnet_actors::worker::session::WorkerProfile;
 use zkpnet_archive::{
     ArchiveSettings, ArchiveSslMode, ArchiveStore, RetentionRule, RetentionRules,
 };
@@ -39,6 +36,8 @@ use zkpnet_sealing::DataKey;
 use zkpnet_store::Store;
 use zkpnet_system::git::write_secret;
 use zkpnet_witness::CodeCache;
+use zkpnet_worker::prover_pool::{CurrentCircuit, Groth16Prover, Limits, Preloader};
+use zkpnet_worker::session::WorkerProfile;
 
 /// The limit of open files that is requested from the system.
 const FILES_WANTED: u64 = 65_536;
@@ -280,7 +279,7 @@ fn generator_cache(config: &Config) -> Option<CodeCache> {
         return None;
     }
     let mut random = [0; 32];
-    let filled = OsRng.try_fill_bytes(&mut random).map_err(std::io::Error::other);
+    let filled = getrandom::fill(&mut random).map_err(std::io::Error::other);
     let cache = filled
         .and_then(|()| {
             zkpnet_system::git::create_ignored(&folder, zkpnet_system::create_private_folders)

@@ -18,6 +18,7 @@ use zkpnet_actors::runtime::Loops;
 use zkpnet_base::telemetry::liveness::LivenessProbes;
 use zkpnet_base::telemetry::{self, table, trace};
 use zkpnet_config::Config;
+use zkpnet_config::VectorInstructions;
 use zkpnet_groth16::Instructions;
 use zkpnet_proof::wipe_stack;
 use zkpnet_raft::RaftService;
@@ -125,7 +126,12 @@ pub(super) fn watch_for_hangs(loops: &Loops, raft: &RaftService) {
 /// instructions, only those that work are used.
 pub(super) fn configure_prover(config: &Config) {
     zkpnet_prover::environment::set_rewrite(config.witness.rewrite);
-    let (limit, start) = (Instructions::from(config.prover.instructions), Instant::now());
+    let limit = match config.prover.instructions {
+        VectorInstructions::Auto => Instructions::Best,
+        VectorInstructions::Avx2 => Instructions::Avx2,
+        VectorInstructions::Portable => Instructions::Portable,
+    };
+    let start = Instant::now();
     for instructions in limit.limit_process_with_neon(config.arm.neon, &|| start.elapsed()) {
         tracing::warn!(instructions, "these give wrong results on this machine, and are not used");
     }

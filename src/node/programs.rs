@@ -2,10 +2,10 @@
 
 use super::NodeError;
 use std::process::ExitCode;
-use zkpnet_actors::worker::prover_pool::{Binding, CurrentCircuit, Installed};
 use zkpnet_config::{CircuitPrograms, Config};
 use zkpnet_ledger::{CircuitId, Digest, TenantName, WitnessProgram};
 use zkpnet_programs::{self as programs, Program};
+use zkpnet_worker::prover_pool::{Binding, CurrentCircuit, Installed};
 
 /// Supervises a program of `worker.programs`, if a worker has started this process for that. An
 /// executable that runs a worker must call this first.

@@ -19,9 +19,9 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc;
 use zkpnet_actors::runtime::{GivenUp, Loops, Supervisor, SupervisorHandle};
-use zkpnet_actors::worker::preparer::Preparer;
-use zkpnet_actors::worker::prover_pool::{Groth16Prover, ProverPool, ProverPoolHandle};
-use zkpnet_actors::worker::session::{Session, SessionHandle, Spool};
+use zkpnet_worker::preparer::Preparer;
+use zkpnet_worker::prover_pool::{Groth16Prover, ProverPool, ProverPoolHandle};
+use zkpnet_worker::session::{Session, SessionHandle, Spool};
 
 use zkpnet_base::finding::Finding;
 use zkpnet_base::telemetry::table;

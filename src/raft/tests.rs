@@ -11,6 +11,8 @@ mod ledger_reopen;
 mod log_reopen;
 mod lone;
 mod memory;
+#[path = "../ledger/tests/old_leader.rs"]
+mod old_leader;
 mod slow_install;
 mod suite;
 mod support;

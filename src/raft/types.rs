@@ -61,10 +61,9 @@ macro_rules! random_id {
             ///
             /// # Errors
             /// When the operating system provides no random numbers.
-            pub(crate) fn random() -> Result<Self, rand_core::Error> {
-                use rand_core::RngCore as _;
+            pub(crate) fn random() -> Result<Self, getrandom::Error> {
                 let mut bytes = [0; 16];
-                rand_core::OsRng.try_fill_bytes(&mut bytes)?;
+                getrandom::fill(&mut bytes)?;
                 Ok(Self(bytes))
             }
         }

@@ -31,15 +31,15 @@ use zkpnet_actors::coordinator::worker_registry::{
     Drain, FetchWitness, Heartbeat, Notice, Order, Register, Registered, Report, WorkerLink,
     WorkerStanding,
 };
-use zkpnet_actors::worker::preparer::PreparationLink;
-use zkpnet_actors::worker::prover_pool::{CurrentCircuit, FetchError, Held, KeySource};
-use zkpnet_actors::worker::session::{CallError, Coordinator};
 use zkpnet_base::client::Addresses;
 use zkpnet_base::tls::{ClusterToken, TlsMaterial};
 use zkpnet_ledger::{BlobId, BlobKind, Digest, Incarnation, TenantId, WorkerId};
 use zkpnet_proof::circuit::Witness;
 use zkpnet_store::bucket::{DownloadError, Downloader};
 use zkpnet_store::{FileError, Store};
+use zkpnet_worker::preparer::PreparationLink;
+use zkpnet_worker::prover_pool::{CurrentCircuit, FetchError, Held, KeySource};
+use zkpnet_worker::session::{CallError, Coordinator};
 
 /// How long a registration may take. It needs a quorum.
 const REGISTER_LIMIT: Duration = Duration::from_secs(5);

@@ -30,10 +30,10 @@ use zkpnet_actors::coordinator::worker_registry::{
     WorkerRegistryHandle,
 };
 use zkpnet_actors::runtime::AskError;
-use zkpnet_actors::worker::prover_pool::CurrentCircuit;
 use zkpnet_base::tls::{ClusterToken, TlsMaterial};
 use zkpnet_ledger::{BlobId, Circuit, CircuitId, Incarnation, Rejection};
 use zkpnet_store::Store;
+use zkpnet_worker::prover_pool::CurrentCircuit;
 
 /// How many orders may wait for one worker beyond its capacity. They are revocations.
 const ORDERS_SPARE: usize = 32;
@@ -388,13 +388,12 @@ impl Worker for Service {
             // The worker asks the next coordinator, because this one's ledger may be behind.
             return Err(Status::permission_denied("it is not for this worker"));
         }
-        let is_key = |key: &&Circuit| {
-            BlobId::key_of(&key.id, key.proving_key) == BlobId::bellman_key(digest)
-        };
-        let key = self.registry.with_ledger(|ledger| {
-            ledger.circuits().chain(ledger.former_keys()).find(is_key).cloned()
-        });
-        Ok(Response::new(self.keys.answer(digest, key, &request).await?))
+        let is_key =
+            |key: &Circuit| BlobId::key_of(&key.id, key.proving_key) == BlobId::bellman_key(digest);
+        let is_bellman_key = self
+            .registry
+            .with_ledger(|ledger| ledger.circuits().chain(ledger.former_keys()).any(is_key));
+        Ok(Response::new(self.keys.answer(digest, is_bellman_key, &request).await?))
     }
 
     async fn fetch_witness(

@@ -10,9 +10,9 @@ use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tonic::{Status, Streaming};
 use zkpnet_actors::coordinator::files::BucketLink;
-use zkpnet_actors::worker::prover_pool::FetchError;
-use zkpnet_ledger::{BlobId, Circuit, Digest, TenantId};
+use zkpnet_ledger::{BlobId, Digest, TenantId};
 use zkpnet_store::{FileError, Holding, Outgoing, Progress, SENT_KEY_BYTES_MAX, Store};
+use zkpnet_worker::prover_pool::FetchError;
 
 /// How many blobs are sent at once. Each piece is read from the disk.
 const SENT_AT_ONCE: usize = 8;
@@ -32,11 +32,10 @@ impl BlobServer {
         Self { store, bucket, room: Arc::new(Semaphore::new(SENT_AT_ONCE)) }
     }
 
-    /// `key` is the ledger's record of the blob, if that is a key in bellman's format.
     pub(super) async fn answer(
         &self,
         digest: Digest,
-        key: Option<Circuit>,
+        is_bellman_key: bool,
         request: &FetchKeyRequest,
     ) -> Result<KeyPieces, Status> {
         if let Some(bucket) = &self.bucket {
@@ -53,13 +52,12 @@ impl BlobServer {
         let busy = |_| Status::resource_exhausted("too many files are being fetched");
         let place = Arc::clone(&self.room).try_acquire_owned().map_err(busy)?;
         let (store, bucket) = (self.store.clone(), self.bucket.clone());
-        let FetchKeyRequest { offset, accepts_bare_key, .. } = *request;
+        let offset = request.offset;
         let sending = Sending {
             store,
             bucket,
             digest,
-            key,
-            accepts_bare_key,
+            is_bellman_key,
             blob: None,
             offset,
             hash: None,
@@ -84,8 +82,7 @@ struct Sending {
     /// It has the pieces that this node's disk lacks.
     bucket: Option<BucketLink>,
     digest: Digest,
-    key: Option<Circuit>,
-    accepts_bare_key: bool,
+    is_bellman_key: bool,
     /// `None` until a piece was read from the disk.
     blob: Option<Outgoing>,
     offset: u64,
@@ -125,18 +122,14 @@ impl Sending {
     fn open(&mut self) -> Result<Outgoing, FileError> {
         let name = self.digest;
         if self.offset == 0 {
-            match self.key.is_none() && self.store.has(&name) {
+            match !self.is_bellman_key && self.store.has(&name) {
                 true if self.store.is_recent(BlobId::file(name)) => {}
                 true => self.hash = Some(Sha256::new()),
                 // A key in bellman's format is small, so it is checked at once.
                 false => drop(self.store.open(BlobId::bellman_key(self.digest))),
             }
         }
-        let blob = self.store.outgoing(&name)?;
-        match self.key.as_ref().filter(|_| !self.accepts_bare_key) {
-            Some(key) => blob.into_bundle(key),
-            None => Ok(blob),
-        }
+        self.store.outgoing(&name)
     }
 
     fn read(&mut self) -> Result<(Vec<u8>, u64), FileError> {

@@ -14,7 +14,6 @@ use zkpnet_actors::coordinator::worker_registry::{
     WorkerLink, WorkerStanding,
 };
 use zkpnet_actors::self_test::SelfTestProof;
-use zkpnet_actors::worker::prover_pool::CurrentCircuit;
 use zkpnet_base::telemetry::trace::TraceContext;
 use zkpnet_ledger::stored::CAPABILITIES_FOR_OLD_RULES;
 use zkpnet_ledger::{
@@ -24,6 +23,7 @@ use zkpnet_ledger::{
 use zkpnet_proof::circuit::{NamedFiles, Shortcuts};
 use zkpnet_proof::{Bytes32, CircuitInput, MerkleWitness, UserInput};
 use zkpnet_raft::GpuFacts;
+use zkpnet_worker::prover_pool::CurrentCircuit;
 
 /// Generated from `proto/`. CONTRIBUTING.md has the command.
 #[allow(missing_docs, unreachable_pub, clippy::all)]
@@ -364,8 +364,7 @@ fn traceparent(span: Option<TraceContext>) -> String {
 }
 
 fn failure(failed: proto::Failed) -> Result<News, Status> {
-    let kind = failure_kind(failed.exact_kind()).or_else(|| failure_kind(failed.kind()));
-    let kind = kind.ok_or_else(|| malformed("failed.kind"))?;
+    let kind = failure_kind(failed.kind()).ok_or_else(|| malformed("failed.kind"))?;
     let text = FailureCause::new(kind, &failed.message);
     let cause = FailureCause::new(kind, &shown(text.message()));
     let Some(proto::SelfTest { proofs }) = failed.self_test else { return Ok(News::Failed(cause)) };
@@ -386,7 +385,6 @@ fn failure_message(cause: &FailureCause, self_test: Option<&[SelfTestProof]>) ->
     proto::Failed {
         kind: failure_kind_message(cause.kind).into(),
         message: cause.message().to_owned(),
-        exact_kind: failure_kind_message(cause.kind).into(),
         self_test: self_test.map(|all| proto::SelfTest { proofs: all.iter().map(proof).collect() }),
     }
 }

@@ -5,8 +5,9 @@
 //! data key does not open it. It is unreadable once its own key is gone.
 
 use super::{DataKey, NUMBER_BYTES, OneKey, number_of};
+use getrandom::SysRng;
 use parking_lot::Mutex;
-use rand_core::{OsRng, RngCore as _};
+use rand_core::{Rng as _, UnwrapErr};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -38,7 +39,7 @@ impl Held {
 
     fn random() -> Self {
         let mut held = Self::new(&[0; KEY_BYTES]);
-        OsRng.fill_bytes(held.bytes.as_mut_slice());
+        UnwrapErr(SysRng).fill_bytes(held.bytes.as_mut_slice());
         held
     }
 

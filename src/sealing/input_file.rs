@@ -8,7 +8,8 @@
 //! Format 2 has no padding: it holds witnesses, whose length is the same for a whole circuit.
 
 use super::{DataKey, OpenError, SealError};
-use rand_core::{OsRng, RngCore as _};
+use getrandom::SysRng;
+use rand_core::{Rng as _, UnwrapErr};
 use std::io::{self, Read, Write};
 use zeroize::Zeroizing;
 use zkpnet_cipher::{Cipher, KEY_BYTES, NONCE_BYTES, Nonce, TAG_BYTES};
@@ -149,7 +150,7 @@ type Head = [u8; InputFile::HEAD_BYTES];
 
 fn new_key() -> FileKey {
     let mut key = Zeroizing::new([0; KEY_BYTES]);
-    OsRng.fill_bytes(key.as_mut());
+    UnwrapErr(SysRng).fill_bytes(key.as_mut());
     key
 }
 

@@ -22,7 +22,8 @@ use self::held::HeldKeys;
 pub use self::input_file::InputFile;
 pub use self::input_file::InputWriter;
 pub use self::tags::{InputDigest, WitnessHasher};
-use rand_core::{OsRng, RngCore};
+use getrandom::SysRng;
+use rand_core::{Rng, UnwrapErr};
 use std::fmt;
 use std::path::{Path, PathBuf};
 use zeroize::Zeroizing;
@@ -94,7 +95,7 @@ impl OneKey {
     fn encrypt(&self, task: TaskId, input: &[u8], room: usize) -> Result<Vec<u8>, SealError> {
         let length: Length = u32::try_from(input.len()).map_err(|_| SealError)?.to_le_bytes();
         let mut nonce = [0; NONCE_BYTES];
-        OsRng.fill_bytes(&mut nonce);
+        UnwrapErr(SysRng).fill_bytes(&mut nonce);
         let head = [&NUMBERED[..], &self.number, &nonce].concat();
         let end = head.len() + length.len() + room.max(input.len());
         // The only copy of the input becomes the ciphertext. It must not move before that.
@@ -183,7 +184,7 @@ impl DataKey {
             return Ok(key);
         }
         let mut bytes = Zeroizing::new([0; KEY_BYTES]);
-        OsRng.fill_bytes(bytes.as_mut());
+        UnwrapErr(SysRng).fill_bytes(bytes.as_mut());
         // The line ends with a line break, so that another key can be appended.
         let line = Zeroizing::new(hex::encode(bytes.as_ref()) + "\n");
         zkpnet_system::git::write_secret(path, line.as_bytes()).map_err(io)?;

@@ -2,7 +2,7 @@
 //! except that their digest is BLAKE3. This module stores, finds and checks them.
 
 use super::key_file::{KEY_BYTES_MAX, KeyFile, not_a_key};
-use super::old_keys::{self, KeyLayout};
+use super::old_keys;
 use super::sweep::Name;
 use super::{FileError, Pin, Store, failed};
 use std::fs::File;
@@ -23,11 +23,8 @@ impl Store {
     ///
     /// # Errors
     /// Fails if the file system does.
-    pub fn put_key(&self, key: &ProvingKey, layout: KeyLayout) -> Result<Pin, FileError> {
-        let pin = self.pin(key.digest());
-        if layout == KeyLayout::Pair {
-            return self.put_pair(key).map(|()| pin);
-        }
+    pub fn put_key(&self, key: &ProvingKey) -> Result<Pin, FileError> {
+        let _pin = self.pin(key.digest());
         let mut draft = self.begin_as(BlobKind::BellmanKey, 0)?;
         let mut buffered = BufWriter::new(&mut draft);
         let written = key.write(&mut buffered).and_then(|()| buffered.flush());
@@ -175,7 +172,7 @@ impl Store {
     /// Also fails if the file system does.
     pub fn accept_key(&self, digest: &Digest, sent: &[u8]) -> Result<(), KeyError> {
         let key = self.open_sent_key(digest, sent)?;
-        self.put_key(&key, self.layout_of_sent(sent))?;
+        self.put_key(&key)?;
         self.forget_damaged_pair(digest);
         Ok(())
     }

@@ -1,25 +1,22 @@
-//! The forms in which the last release keeps and sends a key in bellman's format. No other module
-//! knows them.
+//! Reads the forms in which operators and old releases keep a key in bellman's format. No other
+//! module knows them.
 //!
 //! - A **pair** is `DIGEST.params` (the key) and `DIGEST.json` (its manifest), directly in
 //!   `storage.keys_dir`. The manifest is written last, so if it can be read, its key is complete.
 //! - A **bundle** is the length of the manifest (four bytes, little-endian), the manifest, and the
-//!   key. A pair travels as a bundle, to other nodes and into backups. A worker that is not
-//!   upgraded yet can read nothing else.
+//!   key. Old backups have keys in this form, and 009496f6 sends a pair so.
 //!
-//! Until the ledger is upgraded, a coordinator has its keys only as pairs, because the last release
-//! would take the blob for a damaged file. Afterwards it copies the pairs that the ledger needs
-//! into blobs. It never deletes a sound pair, because operators put pairs into the folder
-//! themselves.
+//! A coordinator copies the pairs that the ledger needs into blobs. It never deletes a sound pair,
+//! because operators put pairs into the folder themselves.
 
 use super::hash::digest_by;
 use super::key_file::{KeyFile, not_a_key};
-use super::{FileError, Outgoing, Store, damaged_path, failed, install, length_of};
+use super::{FileError, Outgoing, Store, damaged_path, failed, length_of};
 use serde::{Deserialize, Serialize};
 use std::fs::{self, File};
-use std::io::{self, Read, Write};
+use std::io::{self, Read};
 use std::path::{Path, PathBuf};
-use zkpnet_ledger::{BlobId, BlobKind, Circuit, Digest, Ledger};
+use zkpnet_ledger::{BlobId, BlobKind, Digest};
 use zkpnet_proof::catalog::{self, CircuitSpec};
 use zkpnet_proof::keys::PointChecks;
 use zkpnet_proof::{KeyError, KeyOrigin, ProvingKey, VerifyingKey};
@@ -34,21 +31,6 @@ const LENGTH_BYTES: usize = 4;
 const MARK: &[u8] = br#"{"format":"#;
 /// The most that a bundle has before its key.
 pub(super) const HEAD_BYTES_MAX: u64 = LENGTH_BYTES as u64 + MANIFEST_BYTES_MAX;
-
-/// How a key is written to the disk.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum KeyLayout {
-    Blob,
-    Pair,
-}
-
-impl KeyLayout {
-    /// The layout that every release reads which a coordinator with this ledger may run.
-    #[must_use]
-    pub fn for_ledger(ledger: &Ledger) -> Self {
-        if ledger.is_upgraded() { Self::Blob } else { Self::Pair }
-    }
-}
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -80,19 +62,6 @@ impl Manifest {
         }
     }
 
-    fn of_record(key: &Circuit, proving_key_bytes: u64) -> Self {
-        Self {
-            format: FORMAT,
-            circuit: key.id.as_str().to_owned(),
-            constraint_digest: key.constraint_digest,
-            origin: KeyOrigin::of_label(&key.key_origin),
-            proving_key: key.proving_key,
-            proving_key_bytes,
-            verifying_key: key.verifying_key,
-            verifying_key_hex: hex::encode(&key.verifying_key_bytes),
-        }
-    }
-
     /// The error says what is wrong with the text.
     fn parse(text: &[u8]) -> Result<Self, String> {
         let manifest: Self = serde_json::from_slice(text).map_err(|error| error.to_string())?;
@@ -101,7 +70,7 @@ impl Manifest {
         }
         let bytes = hex::decode(&manifest.verifying_key_hex);
         let bytes = bytes.map_err(|_| "the verifying key is not hex")?;
-        let key = VerifyingKey::from_bytes(&bytes).map_err(|error| error.to_string())?;
+        let key = VerifyingKey::from_bellman(&bytes).map_err(|error| error.to_string())?;
         if key.digest() != manifest.verifying_key {
             return Err("the verifying key does not match its digest".to_owned());
         }
@@ -119,13 +88,6 @@ impl Manifest {
         let mut text = Vec::new();
         bundle.take(length).read_to_end(&mut text).map_err(|error| error.to_string())?;
         Self::parse(&text)
-    }
-
-    /// What a bundle has before its key.
-    fn head(&self) -> io::Result<Vec<u8>> {
-        let text = serde_json::to_vec(self)?;
-        let length = u32::try_from(text.len()).map_err(io::Error::other)?;
-        Ok([length.to_le_bytes().as_slice(), &text].concat())
     }
 
     /// The circuit, if the key was made for its constraints in this version.
@@ -240,21 +202,7 @@ impl Store {
         Ok(key)
     }
 
-    pub(super) fn put_pair(&self, key: &ProvingKey) -> Result<(), FileError> {
-        place(&self.pair_file(&key.digest(), "params"), &|file| key.write(file))?;
-        place(&self.pair_file(&key.digest(), "json"), &|file| {
-            serde_json::to_writer_pretty(&mut *file, &Manifest::of_key(key))?;
-            file.write_all(b"\n")
-        })
-    }
-
-    /// Only a node with an upgraded ledger sends a key without a manifest. A worker that goes back
-    /// to the last release fetches its keys again.
-    pub(super) fn layout_of_sent(&self, sent: &[u8]) -> KeyLayout {
-        if is_bundle(sent) && !self.is_cache() { KeyLayout::Pair } else { KeyLayout::Blob }
-    }
-
-    /// Copies a pair into a blob, unless there is one. The ledger must be upgraded.
+    /// Copies a pair into a blob, unless there is one.
     ///
     /// # Errors
     /// Fails if the pair is damaged, or the disk has no room. The pair then still serves.
@@ -268,48 +216,14 @@ impl Store {
         draft.finish().map(drop)
     }
 
-    /// A pair as a bundle.
+    /// The key file of a pair whose manifest can be read.
     pub(super) fn outgoing_pair(&self, digest: &Digest) -> Result<Outgoing, FileError> {
-        let manifest = self.manifest(digest).map_err(|error| match error {
+        self.manifest(digest).map_err(|error| match error {
             KeyError::NotFound { .. } => FileError::NotFound(*digest),
             other => other.into(),
         })?;
-        Outgoing::open(digest, self.pair_file(digest, "params"))?.behind(&manifest)
+        Outgoing::open(digest, self.pair_file(digest, "params"))
     }
-}
-
-impl Outgoing {
-    /// The key with this record as a bundle, for a worker that is not upgraded yet.
-    ///
-    /// # Errors
-    /// Fails if the record gives no manifest.
-    pub fn into_bundle(self, key: &Circuit) -> Result<Self, FileError> {
-        if !self.head.is_empty() {
-            return Ok(self);
-        }
-        let manifest = Manifest::of_record(key, self.file_bytes);
-        self.behind(&manifest)
-    }
-
-    fn behind(self, manifest: &Manifest) -> Result<Self, FileError> {
-        let head = manifest.head().map_err(failed("describe", &self.path))?;
-        Ok(Self { head, ..self })
-    }
-}
-
-fn place(path: &Path, write: &dyn Fn(&mut dyn Write) -> io::Result<()>) -> Result<(), FileError> {
-    // Every writer in every process gets its own name, so that two of them never write to the same
-    // file.
-    let temporary = path.with_extension(format!("tmp-{}", uuid::Uuid::new_v4()));
-    let placed = || {
-        let file = File::create(&temporary).map_err(failed("create", &temporary))?;
-        let mut buffered = io::BufWriter::new(&file);
-        let written = write(&mut buffered).and_then(|()| buffered.flush());
-        written.map_err(failed("write", &temporary))?;
-        install(&file, &temporary, path)
-    };
-    // Report the first error, and not that of the removal. What is left behind is never read.
-    placed().inspect_err(|_| drop(fs::remove_file(&temporary)))
 }
 
 pub(super) fn is_bundle(sent: &[u8]) -> bool {

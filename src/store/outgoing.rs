@@ -9,18 +9,16 @@ use zkpnet_ledger::Digest;
 /// An open blob. Its digest is not checked.
 #[derive(Debug)]
 pub struct Outgoing {
-    /// What is sent before the file. Only a bundle has that (`old_keys.rs`).
-    pub(super) head: Vec<u8>,
-    pub(super) file: File,
-    pub(super) file_bytes: u64,
-    pub(super) path: PathBuf,
+    file: File,
+    file_bytes: u64,
+    path: PathBuf,
 }
 
 impl Outgoing {
     pub(super) fn open(digest: &Digest, path: PathBuf) -> Result<Self, FileError> {
         let file = open_file(digest, &path)?;
         let file_bytes = file.metadata().map_err(failed("examine", &path))?.len();
-        Ok(Self { head: Vec::new(), file, file_bytes, path })
+        Ok(Self { file, file_bytes, path })
     }
 
     /// Reads a piece. Also returns the size of the whole.
@@ -28,16 +26,14 @@ impl Outgoing {
     /// # Errors
     /// Fails if the file cannot be read.
     pub fn read(&mut self, offset: u64, bytes_max: usize) -> Result<(Vec<u8>, u64), FileError> {
-        let total = self.head.len() as u64 + self.file_bytes;
+        let total = self.file_bytes;
         if offset >= total {
             return Ok((Vec::new(), total));
         }
-        let head = usize::try_from(offset).ok().and_then(|at| self.head.get(at..));
-        let into_file = offset.saturating_sub(self.head.len() as u64);
-        self.file.seek(SeekFrom::Start(into_file)).map_err(failed("read", &self.path))?;
+        self.file.seek(SeekFrom::Start(offset)).map_err(failed("read", &self.path))?;
         let length = (total - offset).min(bytes_max as u64);
         let mut piece = Vec::with_capacity(usize::try_from(length).unwrap_or(0));
-        let mut rest = head.unwrap_or_default().chain(&self.file).take(length);
+        let mut rest = (&self.file).take(length);
         rest.read_to_end(&mut piece).map_err(failed("read", &self.path))?;
         Ok((piece, total))
     }

@@ -12,12 +12,12 @@ use bellman::gadgets::boolean::{AllocatedBit, Boolean};
 use bellman::gadgets::multipack::pack_into_inputs;
 use bellman::gadgets::num::AllocatedNum;
 use bellman::gadgets::sha256::sha256;
-use bellman::groth16::Parameters;
 use bellman::{Circuit, ConstraintSystem, Index, LinearCombination, SynthesisError, Variable};
+use bellman_groth16::Parameters;
 use blstrs::{Bls12, G1Affine, G2Affine, Scalar};
 use ff::Field;
 use rand_chacha::ChaCha20Rng;
-use rand_core::{CryptoRng, RngCore, SeedableRng};
+use rand_core::{CryptoRng, SeedableRng};
 use zkpnet_builtin::merkle_poseidon::MerklePoseidon;
 use zkpnet_builtin::{Bytes32, MerkleWitness};
 use zkpnet_groth16::bls12_381::{Prover, generate_parameters};
@@ -82,7 +82,7 @@ fn compare(circuit: TestCircuit) {
     }
 }
 
-fn prove(prover: &Prover, circuit: TestCircuit, rng: &mut (impl RngCore + CryptoRng)) -> Vec<u8> {
+fn prove(prover: &Prover, circuit: TestCircuit, rng: &mut impl CryptoRng) -> Vec<u8> {
     let mut bytes = Vec::new();
     prover.prove(circuit, rng, &Stop::new()).unwrap().write(&mut bytes).unwrap();
     bytes

@@ -242,7 +242,7 @@ fn the_pure_modules_name_no_runtime_and_read_no_clock() {
     // The ledger also does no I/O and uses no randomness, which includes the order of hash maps.
     for file in files_of("ledger").into_iter().filter(|file| !is_test_file(file)) {
         let code = code_of(&file);
-        let words = ["std::fs", "std::net", "rand_core", "OsRng", "HashMap", "HashSet"];
+        let words = ["std::fs", "std::net", "rand_core", "getrandom", "HashMap", "HashSet"];
         wrong.extend(
             words
                 .iter()

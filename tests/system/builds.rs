@@ -38,12 +38,11 @@ mod checks {
 
 mod libraries {
     use crate::script::passes;
-    use zkpnet_test_support::usual_or_long;
 
     #[test]
     #[ignore = "needs g++ and jq"]
     fn the_fuzzer_finds_nothing() {
-        passes(&format!("nice -n 19 scripts/fuzz.sh {}", usual_or_long(4, 120)));
+        passes("nice -n 19 scripts/fuzz.sh 120");
     }
 
     #[test]

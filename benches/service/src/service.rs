@@ -18,12 +18,15 @@ use crate::target::{Kind, Target};
 use crate::tasks::{Load, PAUSE, one_task};
 use crate::{Outcome, ServiceArgs};
 use anyhow::Context;
-use rand_core::OsRng;
+use getrandom::SysRng;
+use rand_core::UnwrapErr;
 use serde_json::json;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::task::spawn_blocking;
 use zkpnet_cli::{Printer, print_note};
+use zkpnet_groth16::circom::tables::Coverage;
+use zkpnet_proof::loaded::LoadedCircuit;
 use zkpnet_proof::{CircuitInput, ProvingKey};
 
 /// This first part of each measurement does not count: threads start up, and the first answers are
@@ -62,12 +65,13 @@ pub(crate) async fn run(args: &ServiceArgs) -> anyhow::Result<Outcome> {
     print_note(&format!("making a key for {}", args.circuit.name));
     let circuit = args.circuit;
     let tables_bytes_max = u64::from(args.tables) << 20;
-    let make = move || -> anyhow::Result<ProvingKey> {
-        let key = ProvingKey::generate(circuit, &mut OsRng)?;
-        if tables_bytes_max > 0 {
-            key.make_tables(tables_bytes_max, &|| {})?;
-        }
-        Ok(key)
+    let input = inputs[0].clone();
+    let make = move || -> anyhow::Result<LoadedCircuit> {
+        let key = ProvingKey::generate(circuit, &mut UnwrapErr(SysRng))?;
+        let circuit = LoadedCircuit::from_catalog(&key)?;
+        circuit.prove_input(&input)?;
+        circuit.tables().inspect(|tables| tables.make(Coverage::Gaining, tables_bytes_max, &|| {}));
+        Ok(circuit)
     };
     let key = spawn_blocking(make).await?;
     let key = Arc::new(key.context("cannot make a key")?);
@@ -126,12 +130,11 @@ pub(crate) async fn run(args: &ServiceArgs) -> anyhow::Result<Outcome> {
 /// Measures the proofs per second of `threads` threads. Each makes one proof after the other on its
 /// own, which uses the processors best.
 fn prover_alone(
-    key: &ProvingKey,
+    key: &LoadedCircuit,
     inputs: &[CircuitInput],
     threads: usize,
     duration: Duration,
 ) -> anyhow::Result<f64> {
-    key.prover()?;
     let pools = (0..threads)
         .map(|_| rayon::ThreadPoolBuilder::new().num_threads(1).build())
         .collect::<Result<Vec<_>, _>>()?;
@@ -142,7 +145,7 @@ fn prover_alone(
             if Instant::now() >= time.ends {
                 break;
             }
-            key.prove(input)?;
+            key.prove_input(input)?;
             proofs += u32::from(time.counts(Instant::now()));
         }
         Ok(proofs)

@@ -66,12 +66,11 @@ pub(crate) fn scalars() -> Wiped<[u8; 32]> {
     Wiped::of(argument(), [0; 32])
 }
 
-getrandom::register_custom_getrandom!(random);
-
-/// A host without a generator throws, which ends the instance.
-fn random(bytes: &mut [u8]) -> Result<(), getrandom::Error> {
-    // SAFETY: the host writes only to this range.
-    unsafe { fill_random(bytes.as_mut_ptr(), bytes.len()) };
+/// getrandom's custom back end. A host without a generator throws, which ends the instance.
+#[unsafe(no_mangle)]
+unsafe fn __getrandom_v03_custom(to: *mut u8, len: usize) -> Result<(), getrandom::Error> {
+    // SAFETY: getrandom passes a range that may be written, and the host writes only to it.
+    unsafe { fill_random(to, len) };
     Ok(())
 }
 

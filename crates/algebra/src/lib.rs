@@ -25,6 +25,7 @@ mod neon;
 pub mod ntt;
 pub mod parallel;
 mod prefetch;
+pub mod random;
 pub mod scalars;
 mod self_check;
 #[cfg(target_arch = "wasm32")]

@@ -6,10 +6,10 @@
 use std::fmt;
 use std::str::FromStr;
 
-use bellman::groth16::Proof;
+use bellman_groth16::Proof;
 use blstrs::Bls12;
+use group::CurveAffine;
 use group::GroupEncoding;
-use group::prime::PrimeCurveAffine;
 use pairing::Engine;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use thiserror::Error;
@@ -92,7 +92,7 @@ impl ProofBytes {
 
 /// Decodes a compressed point. In both engines, `from_bytes` checks that it is on the curve and in
 /// the subgroup.
-fn point<P: PrimeCurveAffine + GroupEncoding>(
+fn point<P: CurveAffine + GroupEncoding>(
     bytes: &[u8],
     name: &'static str,
 ) -> Result<P, VerifyError> {

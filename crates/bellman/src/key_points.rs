@@ -1,6 +1,6 @@
 //! Checks all points of a key at once.
 
-use bellman::groth16::Parameters;
+use bellman_groth16::Parameters;
 use blstrs::Bls12;
 use zkpnet_algebra::curve::bls12_381::{G1, G2};
 use zkpnet_groth16_core::curves::ArkBridge;

@@ -1,75 +1,28 @@
-//! Proves circuits of bellman with its keys, on BLS12-381.
+//! The one prover behind the types of bellman: it takes circuits, and returns bellman's proofs.
 //!
-//! Before it is blinded, the proof is byte for byte the one that bellman 0.14 makes with `r = s =
+//! Before it is blinded, the proof is byte for byte the one that bellman makes with `r = s =
 //! 0`. A key without the points that the circuit needs is rejected. So is a witness that breaks a
 //! constraint, because its proof would be false. The error names the constraint.
 
-use std::ops::Deref;
 use std::time::Duration;
 
-use ark_bls12_381::Bls12_381;
-use bellman::groth16::{Parameters, Proof};
 use bellman::{Circuit, SynthesisError};
+use bellman_groth16::{Parameters, Proof};
 use blstrs::{Bls12, Scalar};
-use ff::Field;
-use group::prime::PrimeCurveAffine;
-use rand_core::{CryptoRng, RngCore};
-use rayon::prelude::*;
+use rand_core::CryptoRng;
 use thiserror::Error;
-use zkpnet_algebra::curve::Curve;
-use zkpnet_algebra::curve::bls12_381::G1;
-use zkpnet_algebra::field::Integer;
-use zkpnet_algebra::msm::{BASES_MAX, Bases};
-use zkpnet_algebra::ntt::{Domain, Evaluations};
-use zkpnet_algebra::wiped::Wiped;
 use zkpnet_algebra::{Instructions, MemoryBound};
+use zkpnet_circom::Witness;
+use zkpnet_groth16_core as groth16;
 use zkpnet_groth16_core::curves::Points;
 use zkpnet_groth16_core::progress::Stop;
-use zkpnet_groth16_core::proving_key::{
-    Clock, Failure, Job, PhaseTimes, ProvingKey, QapReduction, QuotientMemory, timed,
-};
-use zkpnet_groth16_core::query::{Query, Wires};
+use zkpnet_groth16_core::proving_key::{Clock, PhaseTimes, timed};
 
 use crate::constraints::name_of;
+use crate::key::{self, PrepareError};
 use crate::matrices::Matrices;
 use crate::reference_verifier::read_points;
-use crate::verifier::Verifier;
 use crate::witness::{AssignError, Assignment};
-
-/// Values that one task converts to integers.
-const TASK_LEN: usize = 1 << 12;
-
-/// Why a key cannot be prepared for proving a circuit.
-#[derive(Debug, Error)]
-#[expect(clippy::exhaustive_enums)]
-pub enum PrepareError {
-    /// The circuit could not state its constraints.
-    #[error("the constraints of the circuit cannot be recorded")]
-    Synthesis(#[from] SynthesisError),
-    /// The circuit is too large: its constraints, terms or points cannot be numbered, or the field
-    /// has too few roots of unity.
-    #[error("the circuit is too large")]
-    TooLarge,
-    /// The number of points in the key does not fit the circuit.
-    #[error(
-        "the key is for another circuit: its query {query} has {found} points, the circuit needs \
-         {expected}"
-    )]
-    OtherCircuit {
-        /// Name of the key's list of points.
-        query: &'static str,
-        /// Number of points in the key.
-        found: usize,
-        /// Number that the circuit needs.
-        expected: usize,
-    },
-    /// Delta is the identity. Proofs would then reveal information about the witness.
-    #[error("point {point} of the key is the identity")]
-    Identity {
-        /// Name of the point.
-        point: &'static str,
-    },
-}
 
 /// Why no proof was made.
 #[derive(Debug, Error)]
@@ -95,9 +48,9 @@ pub enum ProveError {
 
 /// The key of one circuit, prepared for proving.
 pub struct Prover {
-    key: ProvingKey<Bls12_381, BellmanReduction>,
-    /// `None` if the verifying key has an invalid point. No proof is valid then.
-    verifier: Option<Verifier>,
+    prover: groth16::Prover,
+    /// No proof is valid if the verifying key has an invalid point.
+    has_valid_verifying_key: bool,
 }
 
 /// A proof, with its public inputs and the time it took.
@@ -109,48 +62,6 @@ pub struct Proven {
     pub public_inputs: Vec<Scalar>,
     /// The time of each phase.
     pub times: PhaseTimes,
-}
-
-/// bellman's reduction. Its H query has powers of tau, so the scalars are the coefficients of the
-/// quotient polynomial.
-struct BellmanReduction {
-    matrices: Matrices,
-    domain: Domain<Scalar>,
-}
-
-impl QapReduction for BellmanReduction {
-    type Fr = Scalar;
-    type Witness<'a> = Assignment;
-    type Evaluations = Evaluations;
-
-    fn sizes(&self) -> (usize, usize) {
-        (self.matrices.inputs() + self.matrices.private(), self.domain.size())
-    }
-
-    fn evaluate(&self, witness: &Assignment, _: bool) -> Result<Evaluations, usize> {
-        self.matrices.products(witness.values(), self.domain.size())
-    }
-
-    fn integers(witness: Self::Witness<'_>) -> impl Deref<Target = [[u8; 32]]> + Sync {
-        let mut integers = Wiped::blanks([0; 32], witness.values().len());
-        let pairs = integers.par_iter_mut().zip(witness.values()).with_min_len(TASK_LEN);
-        pairs.for_each(|(out, value)| *out = value.to_bytes_le());
-        integers
-    }
-
-    fn quotient(&self, products: Evaluations) -> Wiped<Integer> {
-        self.domain.quotient(products)
-    }
-
-    fn bytes(&self) -> u64 {
-        self.matrices.bytes() + self.domain.bytes()
-    }
-
-    fn quotient_memory(&self) -> QuotientMemory {
-        // The values of the combinations count as much as the witness, and so do its integers.
-        let ntt = 2 * 32 * self.sizes().0 as u64 + self.domain.quotient_bytes_max();
-        QuotientMemory { ntt, scalars: 32 * self.domain.size() as u64 }
-    }
 }
 
 impl Prover {
@@ -177,46 +88,15 @@ impl Prover {
         instructions: Instructions,
     ) -> Result<Prover, PrepareError> {
         let matrices = Matrices::from_circuit(blank)?.ok_or(PrepareError::TooLarge)?;
-        Self::prepare(matrices, parameters, instructions)
+        let prover = key::load(matrices, parameters, instructions)?;
+        let has_valid_verifying_key = read_points::<Bls12>(prover.verifier().as_bytes()).is_ok();
+        Ok(Prover { prover, has_valid_verifying_key })
     }
 
-    /// This function and [`Prover::prove_assigned`] have no type parameters, so that this crate
-    /// compiles the whole prover.
-    #[inline(never)]
-    fn prepare(
-        matrices: Matrices,
-        parameters: &Parameters<Bls12>,
-        instructions: Instructions,
-    ) -> Result<Prover, PrepareError> {
-        let (inputs, rows) = (matrices.inputs(), matrices.constraints() + matrices.inputs());
-        let domain = Domain::for_rows(rows, instructions).ok_or(PrepareError::TooLarge)?;
-        // Every input has a point in A, because of the row that Groth16 appends for it.
-        let (in_a, in_b) = (matrices.occurring(0, inputs), matrices.occurring(1, 0));
-        check_lengths(&matrices, &domain, [inputs + in_a.len(), in_b.len()], parameters)?;
-        let vk = &parameters.vk;
-        let deltas =
-            [("delta_g1", vk.delta_g1.is_identity()), ("delta_g2", vk.delta_g2.is_identity())];
-        if let Some((point, _)) = deltas.into_iter().find(|(_, identity)| bool::from(*identity)) {
-            return Err(PrepareError::Identity { point });
-        }
-        let (l, h) = (&parameters.l, &parameters.h);
-        let of_c = |i: usize| G1::coordinates(l.get(i).unwrap_or_else(|| &h[i - l.len()]));
-        let a = Bases::new(&parameters.a, instructions);
-        let b = Bases::new(&parameters.b_g2, instructions);
-        let c = Bases::from_coordinates(l.len() + h.len(), &of_c, instructions);
-        let key = ProvingKey {
-            reduction: BellmanReduction { matrices, domain },
-            a: Query { wires: Wires::new(0..inputs, in_a), bases: a },
-            b: Query { wires: Wires::new(0..0, in_b), bases: b },
-            c: Query { wires: Wires::new(inputs..inputs + l.len(), Vec::new()), bases: c },
-            alpha1: vk.alpha_g1,
-            beta2: vk.beta_g2,
-            delta2: vk.delta_g2,
-            instructions,
-        };
-        let mut bytes = Vec::new();
-        let points = vk.write(&mut bytes).ok().and_then(|()| read_points(&bytes).ok());
-        Ok(Prover { key, verifier: points.map(Verifier::prepare) })
+    /// For zkpnet's workers, which check the verifying key themselves.
+    #[doc(hidden)]
+    pub fn into_inner(self) -> groth16::Prover {
+        self.prover
     }
 
     /// Proves that the circuit's witness satisfies its constraints, and checks the proof as any
@@ -228,7 +108,7 @@ impl Prover {
     pub fn prove<C: Circuit<Scalar> + Clone>(
         &self,
         circuit: C,
-        rng: &mut (impl RngCore + CryptoRng),
+        rng: &mut impl CryptoRng,
         stop: &Stop,
     ) -> Result<Proof<Bls12>, ProveError> {
         self.prove_timed(circuit, rng, stop, &|| Duration::ZERO).map(|proven| proven.proof)
@@ -241,7 +121,7 @@ impl Prover {
     pub fn prove_timed<C: Circuit<Scalar> + Clone>(
         &self,
         circuit: C,
-        rng: &mut (impl RngCore + CryptoRng),
+        rng: &mut impl CryptoRng,
         stop: &Stop,
         clock: Clock<'_>,
     ) -> Result<Proven, ProveError> {
@@ -257,45 +137,7 @@ impl Prover {
     pub fn prove_within<C: Circuit<Scalar> + Clone>(
         &self,
         circuit: C,
-        rng: &mut (impl RngCore + CryptoRng),
-        within: &MemoryBound,
-        stop: &Stop,
-        clock: Clock<'_>,
-    ) -> Result<Proven, ProveError> {
-        let proven = self.prove_unverified(circuit, rng, within, stop, clock)?;
-        self.accepted(proven).ok_or(ProveError::OtherCircuit)
-    }
-
-    /// Reads and verifies a proof like a stranger's. Returns the points that were read.
-    fn accepted(&self, proven: Proven) -> Option<Proven> {
-        let verifier = self.verifier.as_ref()?;
-        let claim = verifier.read(&(&proven.proof).into(), &proven.public_inputs).ok()?;
-        let Points { a, b, c } = claim.proof;
-        verifier.0.verify(&claim).then_some(Proven { proof: Proof { a, b, c }, ..proven })
-    }
-
-    /// For zkpnet's workers, which call [`Verifier::verify`] themselves and record its time. An
-    /// invalid proof can reveal the witness.
-    #[doc(hidden)]
-    pub fn prove_unverified<C: Circuit<Scalar> + Clone>(
-        &self,
-        circuit: C,
-        rng: &mut (impl RngCore + CryptoRng),
-        within: &MemoryBound,
-        stop: &Stop,
-        clock: Clock<'_>,
-    ) -> Result<Proven, ProveError> {
-        let mut blinding = Wiped::zeros(2);
-        blinding.fill_with(|| Scalar::random(&mut *rng));
-        self.prove_with(circuit, &blinding[0], &blinding[1], within, stop, clock)
-    }
-
-    /// As [`Prover::prove_unverified`], with the given randomness.
-    fn prove_with<C: Circuit<Scalar> + Clone>(
-        &self,
-        circuit: C,
-        t: &Scalar,
-        u: &Scalar,
+        rng: &mut impl CryptoRng,
         within: &MemoryBound,
         stop: &Stop,
         clock: Clock<'_>,
@@ -303,33 +145,26 @@ impl Prover {
         if stop.is_stopped() {
             return Err(ProveError::Stopped);
         }
+        if !self.has_valid_verifying_key {
+            return Err(ProveError::OtherCircuit);
+        }
         let mut synthesis = Duration::ZERO;
-        let assignment = timed(clock, &mut synthesis, || self.assign(circuit.clone()))?;
-        let public_inputs = assignment.public()[1..].to_vec();
-        match self.prove_assigned(assignment, [t, u], within, stop, clock) {
-            Ok((Points { a, b, c }, times)) => {
+        let (witness, public_inputs) =
+            timed(clock, &mut synthesis, || assign(circuit.clone(), &self.prover))?;
+        match self.prover.prove_within(&witness, rng, within, stop, clock) {
+            Ok((proof, times)) => {
+                let Points { a, b, c } = proof.in_blstrs().ok_or(ProveError::OtherCircuit)?;
                 let times = PhaseTimes { synthesis, ..times };
                 Ok(Proven { proof: Proof { a, b, c }, public_inputs, times })
             }
-            Err(Failure::Unsatisfied(constraint)) => {
+            Err(groth16::ProveError::Unsatisfied { constraint }) => {
                 Err(ProveError::Unsatisfied { constraint: name_of(&circuit, constraint)? })
             }
-            Err(Failure::Stopped) => Err(ProveError::Stopped),
+            Err(groth16::ProveError::Stopped) => Err(ProveError::Stopped),
+            Err(groth16::ProveError::InvalidKey | groth16::ProveError::OtherCircuit) => {
+                Err(ProveError::OtherCircuit)
+            }
         }
-    }
-
-    /// See [`Prover::prepare`].
-    #[inline(never)]
-    fn prove_assigned(
-        &self,
-        assignment: Assignment,
-        blinding: [&Scalar; 2],
-        within: &MemoryBound,
-        stop: &Stop,
-        clock: Clock<'_>,
-    ) -> Result<(Points<Bls12_381>, PhaseTimes), Failure> {
-        let (sums, times) = self.key.sums(assignment, Job { within, ..Job::new(stop, clock) })?;
-        Ok((self.key.blind(sums, blinding), times))
     }
 
     /// Computes tables of multiples of the key's points, of at most `bytes_max` bytes. They make
@@ -342,77 +177,64 @@ impl Prover {
 
     /// As [`Prover::make_tables`], and calls `pause` after every few milliseconds of a thread's
     /// work.
-    #[inline(never)]
     pub fn make_tables_in_pieces(
         &self,
         _parameters: &Parameters<Bls12>,
         bytes_max: u64,
         pause: &dyn Fn(),
     ) {
-        self.key.make_tables(bytes_max, pause);
+        self.prover.make_tables(bytes_max, pause);
     }
 
     /// Size in bytes of the tables that [`Prover::make_tables`] would make.
     pub fn tables_bytes_for(&self, bytes_max: u64) -> u64 {
-        self.key.tables_bytes_for(bytes_max)
+        self.prover.tables_bytes_for(bytes_max)
     }
 
     /// Drops the tables. Running proofs keep them until they end.
     pub fn drop_tables(&self) {
-        self.key.drop_tables();
+        self.prover.drop_tables();
     }
 
     /// An upper bound of the memory that one proof takes in addition to the key. It holds with the
     /// current tables and without tables.
     pub fn proof_bound(&self) -> MemoryBound {
-        self.key.proof_bound()
+        self.prover.proof_bound()
     }
 
     /// Memory that the key takes, in bytes, including its tables.
     pub fn key_bytes(&self) -> u64 {
-        self.key.bytes()
+        self.prover.key_bytes()
     }
 
     /// The part of [`Prover::key_bytes`] that the tables take.
     pub fn tables_bytes(&self) -> u64 {
-        self.key.tables_bytes()
-    }
-
-    fn assign(&self, circuit: impl Circuit<Scalar>) -> Result<Assignment, ProveError> {
-        let matrices = &self.key.reduction.matrices;
-        let (inputs, private) = (matrices.inputs(), matrices.private());
-        Assignment::from_circuit(circuit, inputs, private).map_err(|error| match error {
-            AssignError::Synthesis(source) => ProveError::Synthesis(source),
-            AssignError::OtherCircuit => ProveError::OtherCircuit,
-        })
+        self.prover.tables_bytes()
     }
 }
 
-/// Checks the number of points in each query. bellman's prover would notice a wrong number halfway,
-/// or never.
-fn check_lengths(
-    matrices: &Matrices,
-    domain: &Domain<Scalar>,
-    [a, b]: [usize; 2],
-    parameters: &Parameters<Bls12>,
-) -> Result<(), PrepareError> {
-    let lengths = [
-        ("ic", parameters.vk.ic.len(), matrices.inputs()),
-        ("h", parameters.h.len(), domain.size() - 1),
-        ("l", parameters.l.len(), matrices.private()),
-        ("a", parameters.a.len(), a),
-        ("b_g1", parameters.b_g1.len(), b),
-        ("b_g2", parameters.b_g2.len(), b),
-    ];
-    if let Some((query, found, expected)) =
-        lengths.into_iter().find(|(_, found, expected)| found != expected)
-    {
-        return Err(PrepareError::OtherCircuit { query, found, expected });
-    }
-    if lengths.iter().any(|(_, found, _)| *found > BASES_MAX) {
-        return Err(PrepareError::TooLarge);
-    }
-    Ok(())
+/// The witness of a circuit for this key, and its public inputs.
+fn assign(
+    circuit: impl Circuit<Scalar>,
+    key: &groth16::Prover,
+) -> Result<(Witness, Vec<Scalar>), ProveError> {
+    let inputs = key.verifier().public_signals() + 1;
+    let assigned = Assignment::from_circuit(circuit, inputs, key.shape().wires - inputs);
+    let assignment = assigned.map_err(|error| match error {
+        AssignError::Synthesis(source) => ProveError::Synthesis(source),
+        AssignError::OtherCircuit => ProveError::OtherCircuit,
+    })?;
+    let witness = assignment.to_witness().ok_or(ProveError::OtherCircuit)?;
+    Ok((witness, assignment.public()[1..].to_vec()))
+}
+
+/// For zkpnet's workers, which compute a witness before they take the threads for its proof.
+#[doc(hidden)]
+pub fn witness_of(
+    circuit: impl Circuit<Scalar>,
+    key: &groth16::Prover,
+) -> Result<Witness, ProveError> {
+    assign(circuit, key).map(|(witness, _)| witness)
 }
 
 #[cfg(test)]

@@ -5,8 +5,8 @@
 //! proof. With `blstrs` it is the reference for tests of the fast verifier.
 
 use bellman::VerificationError;
-use bellman::groth16::{PreparedVerifyingKey, VerifyingKey, prepare_verifying_key, verify_proof};
-use group::prime::PrimeCurveAffine;
+use bellman_groth16::{PreparedVerifyingKey, VerifyingKey, prepare_verifying_key, verify_proof};
+use group::CurveAffine;
 use pairing::{Engine, MultiMillerLoop};
 use thiserror::Error;
 

@@ -11,18 +11,18 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use bellman::groth16::{Parameters, VerifyingKey};
 use bellman::{Circuit, SynthesisError};
+use bellman_groth16::{Parameters, VerifyingKey};
 use blstrs::{Bls12, G1Projective, G2Projective, Scalar};
 use ff::{Field, PrimeField};
-use group::prime::PrimeCurveAffine;
+use group::CurveAffine;
 use group::{Curve as _, Group};
-use rand_core::{CryptoRng, RngCore};
+use rand_core::CryptoRng;
 use zkpnet_algebra::curve::bls12_381::{BlstCurve, G1, G2};
 use zkpnet_algebra::msm::MsmCurve;
 use zkpnet_algebra::msm::fixed_base::{BATCH, FixedBase};
 use zkpnet_algebra::wiped::{Wiped, wipe};
-use zkpnet_algebra::{Instructions, ntt, parallel};
+use zkpnet_algebra::{ntt, parallel};
 use zkpnet_groth16_core::progress::{KeygenPhase, KeygenProgress};
 
 use crate::lagrange::{lagrange, powers};
@@ -35,7 +35,7 @@ struct ToxicWaste {
 }
 
 impl ToxicWaste {
-    fn random(rng: &mut (impl RngCore + CryptoRng)) -> ToxicWaste {
+    fn random(rng: &mut impl CryptoRng) -> ToxicWaste {
         ToxicWaste { scalars: std::array::from_fn(|_| Scalar::random(&mut *rng)) }
     }
 }
@@ -58,7 +58,7 @@ impl Drop for ToxicWaste {
 /// If the circuit has too many constraints, or a private variable that occurs in none.
 pub fn generate_parameters(
     circuit: impl Circuit<Scalar>,
-    rng: &mut (impl RngCore + CryptoRng),
+    rng: &mut impl CryptoRng,
     progress: &KeygenProgress,
 ) -> Result<Parameters<Bls12>, SynthesisError> {
     let generators = (G1Projective::generator(), G2Projective::generator());
@@ -95,8 +95,8 @@ fn generate_for(
     let (in_g1, in_g2) = scalars.counts();
     progress.expect(in_g1 + in_g2);
     let (g1, g2) = rayon::join(
-        || FixedBase::<G1>::new(&generators.0.to_affine(), in_g1, Instructions::Best),
-        || FixedBase::<G2>::new(&generators.1.to_affine(), in_g2, Instructions::Best),
+        || FixedBase::<G1>::new(&generators.0.to_affine(), in_g1),
+        || FixedBase::<G2>::new(&generators.1.to_affine(), in_g2),
     );
 
     progress.enter(KeygenPhase::Points);

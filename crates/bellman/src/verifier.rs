@@ -1,9 +1,9 @@
 //! The fast verifier, for bellman's keys and encoded proofs. It rejects exactly what
 //! [`ReferenceVerifier`](crate::ReferenceVerifier) rejects, with the same errors.
 
-use bellman::groth16::{Proof, VerifyingKey};
+use bellman_groth16::{Proof, VerifyingKey};
 use blstrs::{Bls12, Scalar};
-use rand_core::{CryptoRng, CryptoRngCore, RngCore};
+use rand_core::CryptoRng;
 use zkpnet_algebra::parallel;
 use zkpnet_groth16_core::TestKeys;
 use zkpnet_groth16_core::curves::Points;
@@ -98,7 +98,7 @@ impl Verifier {
     pub fn verify_batch(
         &self,
         proofs: &[(ProofBytes, Vec<Scalar>)],
-        rng: &mut (impl RngCore + CryptoRng),
+        rng: &mut impl CryptoRng,
     ) -> Vec<Result<bool, VerifyError>> {
         self.verify_all(proofs, rng)
     }
@@ -108,7 +108,7 @@ impl Verifier {
     fn verify_all(
         &self,
         proofs: &[(ProofBytes, Vec<Scalar>)],
-        rng: &mut dyn CryptoRngCore,
+        rng: &mut dyn CryptoRng,
     ) -> Vec<Result<bool, VerifyError>> {
         let read = |(proof, inputs): &(ProofBytes, Vec<Scalar>)| self.read(proof, inputs);
         let claims: Vec<Result<Claim, VerifyError>> = if is_in_pool() {

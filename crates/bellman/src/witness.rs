@@ -11,6 +11,7 @@ use bellman::{Circuit, ConstraintSystem, Index, LinearCombination, SynthesisErro
 use blstrs::Scalar;
 use ff::Field;
 use zkpnet_algebra::wiped::Wiped;
+use zkpnet_circom::{Curve, Witness};
 
 /// The values of a circuit's variables: first the public inputs, beginning with the constant 1,
 /// then the private variables.
@@ -67,8 +68,9 @@ impl Assignment {
         (assignment, synthesised)
     }
 
-    pub(crate) fn values(&self) -> &[Scalar] {
-        &self.values
+    /// `None` without the constant 1.
+    pub(crate) fn to_witness(&self) -> Option<Witness> {
+        Witness::new(Curve::Bls12_381, self.values.iter().map(Scalar::to_bytes_le).collect()).ok()
     }
 
     /// The public inputs, beginning with the constant 1.

@@ -3,7 +3,6 @@
 
 use std::iter::repeat_with;
 
-use zkpnet_algebra::Instructions;
 use zkpnet_algebra::field::Powers;
 use zkpnet_algebra::msm::secret::STACK_BYTES;
 use zkpnet_algebra::wiped::wipe_deep_stacks;
@@ -82,7 +81,7 @@ impl Custody {
         scalars: &Powers,
         watch: Watch<'_>,
     ) -> Result<(), LoadError> {
-        let batched = Batched::<C>::new(Instructions::Best, watch);
+        let batched = Batched::<C>::new(watch);
         match self {
             Self::Public => {
                 let mut scalars = *scalars;

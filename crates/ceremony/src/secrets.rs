@@ -3,7 +3,8 @@
 //! They and all that follows from them stay on the stack, where `custody` protects them.
 
 use blake2::{Blake2b512, Digest};
-use rand_core::{OsRng, RngCore};
+use getrandom::SysRng;
+use rand_core::{Rng, UnwrapErr};
 use zkpnet_algebra::field::{BaseField, Powers};
 use zkpnet_algebra::ntt::Scalar;
 use zkpnet_circom::Beacon;
@@ -41,7 +42,7 @@ impl<'a> Secret<'a> {
             Self::Beacon(_) => Err(StepError::Beacon),
             Self::Random(entropy) => {
                 let mut random = [0; 64];
-                OsRng.fill_bytes(&mut random);
+                UnwrapErr(SysRng).fill_bytes(&mut random);
                 #[cfg(test)]
                 let random = crate::tests::reused_secrets::REPLAYED.get().unwrap_or(random);
                 let (phase, input) = match input {

@@ -20,6 +20,8 @@ pub enum DeviceError {
     Hang,
     #[error("it has computed a wrong result")]
     WrongResult,
+    #[error("it takes no key in bellman's format")]
+    KeyFormat,
     #[error("the driver reports {0}")]
     Driver(String),
 }
@@ -31,7 +33,7 @@ impl DeviceError {
             Self::OutOfMemory => "memory",
             Self::Hang => "hang",
             Self::WrongResult => "wrong_result",
-            Self::Driver(_) => "error",
+            Self::KeyFormat | Self::Driver(_) => "error",
         }
     }
 }

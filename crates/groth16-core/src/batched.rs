@@ -32,7 +32,11 @@ pub struct Batched<'a, C> {
 }
 
 impl<'a, C: ArkBridge> Batched<'a, C> {
-    pub const fn new(instructions: Instructions, watch: Watch<'a>) -> Self {
+    pub const fn new(watch: Watch<'a>) -> Self {
+        Self::with_instructions(Instructions::Best, watch)
+    }
+
+    pub const fn with_instructions(instructions: Instructions, watch: Watch<'a>) -> Self {
         Self { instructions, watch, group: PhantomData }
     }
 

@@ -7,10 +7,10 @@
 
 use ark_bls12_381::Bls12_381;
 use ark_bn254::Bn254;
-use ark_ff::UniformRand;
-use rand_core::CryptoRngCore;
+use rand_core::CryptoRng;
 use zkpnet_algebra::groups::{Group, Groups, Point1, Point2};
 use zkpnet_algebra::ntt::Scalar;
+use zkpnet_algebra::random::Sample;
 use zkpnet_algebra::wiped::Wiped;
 use zkpnet_circom::{Curve, ProofPoints};
 
@@ -18,10 +18,15 @@ use crate::curves::{ArkBridge, Engine, Points};
 use crate::points::from_g2;
 use crate::verifier::{KnownCurve, Proof, Verifier};
 
+/// Draws t or u.
+pub(crate) fn blinding_factor<E: Engine>(rng: &mut dyn CryptoRng) -> E::Fr {
+    E::Fr::from_prime(E::ScalarField::sample(rng))
+}
+
 /// Draws t and u.
-pub(crate) fn blinding_factors<E: Engine>(rng: &mut dyn CryptoRngCore) -> Wiped<E::Fr> {
+pub(crate) fn blinding_factors<E: Engine>(rng: &mut dyn CryptoRng) -> Wiped<E::Fr> {
     let mut factors = Wiped::blanks(<E::Fr as Scalar>::ZERO, 2);
-    factors.fill_with(|| E::Fr::from_prime(E::ScalarField::rand(&mut *rng)));
+    factors.fill_with(|| blinding_factor::<E>(rng));
     factors
 }
 
@@ -70,7 +75,7 @@ impl Verifier {
         &self,
         proof: &Proof,
         signals: &[[u8; 32]],
-        rng: &mut dyn CryptoRngCore,
+        rng: &mut dyn CryptoRng,
     ) -> Option<Proof> {
         let points = match self.curve() {
             Curve::Bls12_381 => rerandomize::<Bls12_381>(self, proof, rng),
@@ -83,7 +88,7 @@ impl Verifier {
 fn rerandomize<E: KnownCurve>(
     key: &Verifier,
     proof: &Proof,
-    rng: &mut dyn CryptoRngCore,
+    rng: &mut dyn CryptoRng,
 ) -> Option<ProofPoints> {
     let Points { a, b, c } = Points::from_ark(E::own(&proof.points)?);
     let delta = E::Group2::from_ark(&from_g2(&key.points().delta).ok()?);

@@ -1,7 +1,7 @@
 //! Numbers and points that snarkjs derives from a hash.
 
 use rand_chacha::ChaCha20Rng;
-use rand_core::{RngCore, SeedableRng};
+use rand_core::{Rng, SeedableRng};
 use sha2::{Digest, Sha256};
 use zkpnet_circom::Beacon;
 

@@ -7,7 +7,7 @@
 //! |---|---|
 //! | Setup, by a single party | `setup`; ceremonies are in `zkpnet-ceremony` |
 //! | Prove | [`Prover`] is the entry; a [`backend`] computes the sums, from a [`plain_key`] |
-//! | Prove, on the CPU | [`proving_key`] has the steps and calls the MSMs |
+//! | Prove, on the CPU | [`proving_key`] has the steps and calls the MSMs, which can use [`tables`] |
 //! | Prove, without shared memory | [`shard`] |
 //! | a, b and c for a witness | [`r1cs`] |
 //! | the quotient h | `qap`, with the NTTs of [`domain`]; [`prepared`] keys need fewer NTTs |
@@ -22,6 +22,7 @@
 pub mod backend;
 pub mod batched;
 mod blinding;
+pub mod cpu_key;
 pub mod curves;
 pub mod domain;
 mod error;
@@ -39,6 +40,7 @@ pub mod query;
 pub mod r1cs;
 mod setup;
 pub mod shard;
+pub mod tables;
 pub mod verifier;
 pub mod zkey;
 

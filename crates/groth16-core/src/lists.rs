@@ -5,8 +5,9 @@ use std::iter::successors;
 
 use ark_ec::{AffineRepr, CurveConfig};
 use ark_ff::Field;
+use getrandom::SysRng;
 use rand_chacha::ChaCha20Rng;
-use rand_core::{OsRng, RngCore, SeedableRng};
+use rand_core::{Rng, SeedableRng, UnwrapErr};
 use rayon::prelude::*;
 use zkpnet_algebra::curve::Affine;
 use zkpnet_algebra::field::Integer;
@@ -267,7 +268,7 @@ pub struct ShortFactors([u8; 32]);
 impl ShortFactors {
     pub fn random() -> Self {
         let mut seed = [0; 32];
-        OsRng.fill_bytes(&mut seed);
+        UnwrapErr(SysRng).fill_bytes(&mut seed);
         Self(seed)
     }
 

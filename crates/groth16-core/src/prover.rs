@@ -1,20 +1,24 @@
-//! The prover for a `.zkey` on either curve. It verifies each proof before it returns it.
+//! The prover for every key on either curve. It verifies each proof before it returns it.
 
 use std::io::{Read, Seek};
 use std::time::Duration;
 
 use ark_bls12_381::Bls12_381;
 use ark_bn254::Bn254;
-use rand_core::{CryptoRng, CryptoRngCore, RngCore};
+use rand_core::CryptoRng;
 use zkpnet_algebra::{Instructions, MemoryBound};
-use zkpnet_circom::{Curve, R1cs, SharedFile, Witness, Zkey};
+use zkpnet_circom::{Curve, ProofPoints, R1cs, SharedFile, Witness, Zkey};
 
 use crate::backend::{Backend, Sums};
+use crate::blinding::blinding_factor;
+use crate::cpu_key::{CpuKey, KeyFormat};
+use crate::curves::Engine;
 use crate::plain_key::PlainKey;
 use crate::progress::{KeygenProgress, Stop, Watch};
-use crate::proving_key::{Clock, Job, PhaseTimes};
-use crate::qap::CircomProvingKey;
+use crate::proving_key::{Clock, Job, KeyShape, PhaseTimes, ProvingKey, timed};
+use crate::qap::CircomReduction;
 use crate::r1cs::terms::Source;
+use crate::tables::{Coverage, Tables};
 use crate::verifier::KnownCurve;
 use crate::zkey::check::{check_curve, check_lists, compare_sizes};
 use crate::zkey::verifying_key::{admit, read_points};
@@ -22,23 +26,18 @@ use crate::{LoadError, PointChecks, Proof, ProveError, TestKeys, Verifier, prepa
 
 /// The constraints and the key of a circuit, ready for proofs.
 pub struct Prover {
-    key: AnyKey,
+    key: Box<dyn CpuKey>,
     verifier: Verifier,
 }
 
-enum AnyKey {
-    Bls12_381(Box<CircomProvingKey<Bls12_381>>),
-    Bn254(Box<CircomProvingKey<Bn254>>),
-}
+impl<E: Engine> KeyFormat<E> for CircomReduction<E> {
+    fn blinding_factor(rng: &mut dyn CryptoRng) -> E::Fr {
+        blinding_factor::<E>(rng)
+    }
 
-/// Calls the same code for the key of either curve.
-macro_rules! with_key {
-    ($prover:expr, $key:ident => $result:expr) => {
-        match &$prover.key {
-            AnyKey::Bls12_381($key) => $result,
-            AnyKey::Bn254($key) => $result,
-        }
-    };
+    fn plain_key(key: &ProvingKey<E, Self>) -> Option<PlainKey<'_>> {
+        Some(PlainKey::new(key))
+    }
 }
 
 fn read_on<E: KnownCurve>(
@@ -47,7 +46,7 @@ fn read_on<E: KnownCurve>(
     checks: PointChecks,
     test_keys: TestKeys,
     instructions: Instructions,
-) -> Result<(Box<CircomProvingKey<E>>, Verifier), LoadError> {
+) -> Result<Prover, LoadError> {
     let vk = read_points::<E>(&mut file.clone().as_any_file())?;
     let verifier = || -> Result<_, LoadError> {
         admit(&vk, &mut file.clone().as_any_file(), test_keys)?;
@@ -62,14 +61,14 @@ fn read_on<E: KnownCurve>(
             check_lists(r1cs.map(Source::Loaded).as_mut(), file, &vk, watch)?;
             prepared::check::check::<E>(r1cs.map(Source::Loaded).as_mut(), file, watch)?;
         }
-        Ok(Box::new(qap::load(r1cs, file, &vk, instructions)?))
+        qap::load(r1cs, file, &vk, instructions)
     };
     // Work that takes long begins only for an admitted key.
     let (verifier, key) = match checks == PointChecks::AlreadyDone && qap::is_small(file) {
         true => rayon::join(verifier, key),
         false => (Ok(verifier()?), key()),
     };
-    verifier.and_then(|verifier| Ok((key?, verifier)))
+    verifier.and_then(|verifier| Ok(Prover::from_key(key?, verifier)))
 }
 
 impl Prover {
@@ -127,17 +126,22 @@ impl Prover {
         instructions: Instructions,
     ) -> Result<Self, LoadError> {
         r1cs.map_or(Ok(()), |r1cs| check_curve(file.header(), &r1cs.header()))?;
-        let (key, verifier) = match file.header().curve {
-            Curve::Bls12_381 => {
-                let (key, verifier) = read_on(r1cs, &file, checks, test_keys, instructions)?;
-                (AnyKey::Bls12_381(key), verifier)
-            }
-            Curve::Bn254 => {
-                let (key, verifier) = read_on(r1cs, &file, checks, test_keys, instructions)?;
-                (AnyKey::Bn254(key), verifier)
-            }
-        };
-        Ok(Self { key, verifier })
+        match file.header().curve {
+            Curve::Bls12_381 => read_on::<Bls12_381>(r1cs, &file, checks, test_keys, instructions),
+            Curve::Bn254 => read_on::<Bn254>(r1cs, &file, checks, test_keys, instructions),
+        }
+    }
+
+    /// Takes a key of any format, and the verifier of its proofs.
+    #[doc(hidden)]
+    pub fn from_key<E: Engine, R: KeyFormat<E>>(key: ProvingKey<E, R>, verifier: Verifier) -> Self {
+        Self { key: Box::new(key), verifier }
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub fn shape(&self) -> KeyShape {
+        self.key.shape()
     }
 
     /// The curve of the circuit and of its key.
@@ -155,19 +159,19 @@ impl Prover {
     /// Whether the key has the points of [`prepare`](crate::prepare).
     #[must_use]
     pub fn is_prepared(&self) -> bool {
-        with_key!(self, key => key.reduction.prepared.is_some())
+        self.shape().is_prepared
     }
 
     /// The number of constraints.
     #[must_use]
     pub fn constraints(&self) -> usize {
-        with_key!(self, key => key.reduction.constraints.constraints())
+        self.shape().constraints
     }
 
     /// The memory that the constraints and the key take, in bytes, including the tables.
     #[must_use]
     pub fn key_bytes(&self) -> u64 {
-        with_key!(self, key => key.bytes())
+        self.key.bare_bytes() + self.tables_bytes()
     }
 
     /// Computes tables of multiples of the key's points, of at most `bytes_max` bytes. They make
@@ -175,50 +179,38 @@ impl Prover {
     /// few milliseconds of a thread's work. Proofs that run meanwhile keep the tables they have.
     #[inline(never)]
     pub fn make_tables(&self, bytes_max: u64, pause: &dyn Fn()) {
-        with_key!(self, key => key.make_tables(bytes_max, pause));
+        self.tables().make(Coverage::All, bytes_max, pause);
     }
 
     /// Size in bytes of the tables that [`Prover::make_tables`] would make.
     #[must_use]
     pub fn tables_bytes_for(&self, bytes_max: u64) -> u64 {
-        with_key!(self, key => key.tables_bytes_for(bytes_max))
+        self.tables().planned_bytes(Coverage::All, bytes_max)
     }
 
-    /// Making tables costs about as much as they save in so many proofs.
-    #[doc(hidden)]
-    pub const PROOFS_BEFORE_TABLES: u64 = 32;
-
-    /// As [`Prover::make_tables`], but only for the MSMs that would have gained in the proofs so
-    /// far. A large key gets none.
-    #[doc(hidden)]
-    #[inline(never)]
-    pub fn make_gaining_tables(&self, bytes_max: u64, pause: &dyn Fn()) {
-        with_key!(self, key => key.make_tables_of(key.gaining_queries(), bytes_max, pause));
-    }
-
-    /// Size in bytes of the tables that [`Prover::make_gaining_tables`] would make.
+    /// For callers that decide about tables by their policy.
     #[doc(hidden)]
     #[must_use]
-    pub fn gaining_tables_bytes(&self, bytes_max: u64) -> u64 {
-        with_key!(self, key => key.tables_bytes_of(key.gaining_queries(), bytes_max))
+    pub fn tables(&self) -> &dyn Tables {
+        self.key.tables()
     }
 
     /// The part of [`Prover::key_bytes`] that the tables take.
     #[must_use]
     pub fn tables_bytes(&self) -> u64 {
-        with_key!(self, key => key.tables_bytes())
+        self.tables().bytes()
     }
 
     /// Drops the tables. Running proofs keep them until they end.
     pub fn drop_tables(&self) {
-        with_key!(self, key => key.drop_tables());
+        self.tables().clear();
     }
 
     /// An upper bound of the memory that one proof takes besides. It holds with the current tables
     /// and without tables.
     #[must_use]
     pub fn proof_bound(&self) -> MemoryBound {
-        with_key!(self, key => key.proof_bound())
+        self.key.proof_bound()
     }
 
     /// Makes a proof, and checks it as any verifier would. Its public signals are the values of the
@@ -229,7 +221,7 @@ impl Prover {
     pub fn prove(
         &self,
         witness: &Witness,
-        rng: &mut (impl RngCore + CryptoRng),
+        rng: &mut impl CryptoRng,
         stop: &Stop,
     ) -> Result<Proof, ProveError> {
         self.prove_timed(witness, rng, stop, &|| Duration::ZERO).map(|(proof, _)| proof)
@@ -242,7 +234,7 @@ impl Prover {
     pub fn prove_timed(
         &self,
         witness: &Witness,
-        rng: &mut (impl RngCore + CryptoRng),
+        rng: &mut impl CryptoRng,
         stop: &Stop,
         clock: Clock<'_>,
     ) -> Result<(Proof, PhaseTimes), ProveError> {
@@ -258,7 +250,7 @@ impl Prover {
     pub fn prove_within(
         &self,
         witness: &Witness,
-        rng: &mut (impl RngCore + CryptoRng),
+        rng: &mut impl CryptoRng,
         within: &MemoryBound,
         stop: &Stop,
         clock: Clock<'_>,
@@ -272,16 +264,16 @@ impl Prover {
     pub fn prove_with(
         &self,
         witness: &Witness,
-        rng: &mut dyn CryptoRngCore,
+        rng: &mut dyn CryptoRng,
         job: Job<'_>,
     ) -> Result<(Proof, PhaseTimes), ProveError> {
-        let verified = self.sums(witness, job).and_then(|sums| {
-            Ok((self.finish(&sums, witness, rng).ok_or(ProveError::InvalidKey)?, sums.times))
-        });
+        let finish =
+            |sums| self.finish(&sums, witness, rng, job.clock).ok_or(ProveError::InvalidKey);
+        let verified = self.sums(witness, job).and_then(finish);
         if job.shortcuts.defers_check
             && let Err(ProveError::InvalidKey | ProveError::Unsatisfied { .. }) = verified
         {
-            with_key!(self, key => qap::check(key, witness))?;
+            self.key.check(witness)?;
         }
         verified
     }
@@ -294,18 +286,28 @@ impl Prover {
         &self,
         sums: &Sums,
         witness: &Witness,
-        rng: &mut dyn CryptoRngCore,
-    ) -> Option<Proof> {
-        let points = with_key!(self, key => qap::blind(key, sums, rng))?;
-        self.verifier.accepted(&points, witness.values().get(1..=self.verifier.public_signals())?)
+        rng: &mut dyn CryptoRng,
+        clock: Clock<'_>,
+    ) -> Option<(Proof, PhaseTimes)> {
+        let points = self.unverified(sums, rng)?;
+        let signals = witness.values().get(1..=self.verifier.public_signals())?;
+        let mut times = sums.times;
+        let proof = timed(clock, &mut times.check, || self.verifier.accepted(&points, signals))?;
+        Some((proof, times))
     }
 
-    /// The key in the form from which another back end lays it out.
+    /// The first half of [`Prover::finish`]. An invalid proof can reveal the witness.
+    #[doc(hidden)]
+    pub fn unverified(&self, sums: &Sums, rng: &mut dyn CryptoRng) -> Option<ProofPoints> {
+        self.key.blind(sums, rng)
+    }
+
+    /// The key in the form from which another back end lays it out. bellman's keys have none.
     #[doc(hidden)]
     #[must_use]
     #[inline(never)]
-    pub fn plain_key(&self) -> PlainKey<'_> {
-        with_key!(self, key => PlainKey::new(key))
+    pub fn plain_key(&self) -> Option<PlainKey<'_>> {
+        self.key.plain_key()
     }
 }
 
@@ -315,7 +317,7 @@ impl Backend for Prover {
 
     #[inline(never)]
     fn sums(&self, witness: &Witness, job: Job<'_>) -> Result<Sums, ProveError> {
-        with_key!(self, key => qap::sums(key, witness, job))
+        self.key.sums(witness, job)
     }
 
     fn resident_bytes(&self) -> u64 {

@@ -10,7 +10,6 @@
 //! proof reveals how many values of the witness are zero, one, small or equal. The witness, the
 //! blinding factors and all intermediate values are overwritten when they are dropped.
 
-use std::ops::Deref;
 use std::time::Duration;
 
 use zkpnet_algebra::field::Integer;
@@ -19,17 +18,16 @@ use zkpnet_algebra::msm::Snapshot;
 use zkpnet_algebra::ntt::Scalar;
 use zkpnet_algebra::wiped::Wiped;
 use zkpnet_algebra::{Instructions, MemoryBound};
+use zkpnet_circom::Witness;
 
-use crate::Stop;
 use crate::blinding::blind;
 use crate::curves::Points;
 use crate::query::Query;
+use crate::{ProveError, Stop};
 
 /// Up to this size of the domain, the MSMs of a proof run at the same time. Each phase of a larger
 /// proof has enough work for all threads, and one phase at a time takes less memory.
 const OVERLAPPING_DOMAIN_MAX: usize = 1 << 16;
-/// The tables of a larger domain lose in cache misses what they save in additions.
-const TABLES_DOMAIN_MAX: usize = 1 << 16;
 
 /// The time of each phase, measured by the caller's clock. With several threads, phases overlap.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -37,8 +35,7 @@ const TABLES_DOMAIN_MAX: usize = 1 << 16;
 pub struct PhaseTimes {
     /// Computing the witness.
     pub synthesis: Duration,
-    /// Multiplying the matrices by the witness, checking every constraint, and converting values to
-    /// integers.
+    /// Multiplying the matrices by the witness, and checking every constraint.
     pub products: Duration,
     /// The quotient polynomial.
     pub fft: Duration,
@@ -48,6 +45,8 @@ pub struct PhaseTimes {
     pub msm_b: Duration,
     /// The MSM for the proof's point C, over the L and the H query.
     pub msm_c: Duration,
+    /// Verifying the finished proof.
+    pub check: Duration,
 }
 
 /// What a proof may do to save time. None of it changes the proof or the error.
@@ -87,28 +86,30 @@ impl<'a> Job<'a> {
 /// Reduces a circuit's constraints to polynomials (a QAP), in the way that its key expects.
 pub trait QapReduction: Sync {
     type Fr: Scalar;
-    /// A value for each wire, beginning with the constant 1 and the public inputs.
-    type Witness<'a>;
     /// The matrices times a witness.
     type Evaluations: Send;
 
-    /// The number of wires, and the size of the domain.
-    fn sizes(&self) -> (usize, usize);
+    fn shape(&self) -> KeyShape;
     /// Multiplies the matrices by the witness, or gives the first constraint that fails.
     /// With `defers_check`, it need only check what the verification of the proof would not.
-    fn evaluate(
-        &self,
-        witness: &Self::Witness<'_>,
-        defers_check: bool,
-    ) -> Result<Self::Evaluations, usize>;
-    /// The values of the wires as little-endian integers.
-    fn integers(witness: Self::Witness<'_>) -> impl Deref<Target = [[u8; 32]]> + Sync;
+    fn evaluate(&self, witness: &Witness, defers_check: bool) -> Result<Self::Evaluations, usize>;
     /// The quotient h = (a·b − c) / (X^n − 1), as scalars for the points of the H query. These are
     /// the coefficients of h for bellman, and the evaluations of a·b − c on the coset for snarkjs.
     fn quotient(&self, evaluations: Self::Evaluations) -> Wiped<Integer>;
     /// Memory of the constraints and of the tables of the domain, in bytes.
     fn bytes(&self) -> u64;
     fn quotient_memory(&self) -> QuotientMemory;
+}
+
+/// The sizes of a loaded key.
+#[derive(Clone, Copy, Debug)]
+#[expect(clippy::exhaustive_structs)]
+pub struct KeyShape {
+    /// All wires, with the constant 1.
+    pub wires: usize,
+    pub constraints: usize,
+    pub domain: usize,
+    pub is_prepared: bool,
 }
 
 /// Upper bounds of the memory that a [`QapReduction`] takes for a proof.
@@ -118,15 +119,6 @@ pub struct QuotientMemory {
     pub ntt: u64,
     /// The scalars for H.
     pub scalars: u64,
-}
-
-/// Why no proof was made.
-#[derive(Debug)]
-#[expect(clippy::exhaustive_enums)]
-pub enum Failure {
-    /// The number of the first constraint that fails, counted from 0.
-    Unsatisfied(usize),
-    Stopped,
 }
 
 /// The key of one circuit, prepared for proving.
@@ -163,89 +155,39 @@ impl<G: Groups, R: QapReduction<Fr = G::Fr>> ProvingKey<G, R> {
     /// The MSMs for A, B and C. They are not blinded, and so reveal information about the witness.
     pub fn sums(
         &self,
-        witness: R::Witness<'_>,
+        witness: &Witness,
         job: Job<'_>,
-    ) -> Result<(Points<G>, PhaseTimes), Failure> {
+    ) -> Result<(Points<G>, PhaseTimes), ProveError> {
         let Job { within, shortcuts, stop, clock } = job;
         let Shortcuts { defers_check, merges_equal_values: merges } = shortcuts;
         check(stop)?;
         let (reduction, queries) = (&self.reduction, self.queries_within(within));
-        let (mut times, mut converting) = (PhaseTimes::default(), Duration::ZERO);
+        let mut times = PhaseTimes::default();
         let evaluations =
-            timed(clock, &mut times.products, || reduction.evaluate(&witness, defers_check));
-        let evaluations = evaluations.map_err(Failure::Unsatisfied)?;
-        check(stop)?;
-        let integers = timed(clock, &mut converting, || R::integers(witness));
-        times.products += converting;
+            timed(clock, &mut times.products, || reduction.evaluate(witness, defers_check));
+        let evaluations =
+            evaluations.map_err(|constraint| ProveError::Unsatisfied { constraint })?;
+        let integers = witness.values();
         let PhaseTimes { fft, msm_a, msm_b, msm_c, .. } = &mut times;
-        let point_c = || -> Result<_, Failure> {
+        let point_c = || -> Result<_, ProveError> {
             check(stop)?;
             let h = timed(clock, fft, || reduction.quotient(evaluations));
             check(stop)?;
-            Ok(timed(clock, msm_c, || self.c.msm::<G::Fr>(&queries.c, &integers, &h, merges)))
+            Ok(timed(clock, msm_c, || self.c.msm::<G::Fr>(&queries.c, integers, &h, merges)))
         };
-        let mut point_b = || -> Result<_, Failure> {
+        let mut point_b = || -> Result<_, ProveError> {
             check(stop)?;
-            Ok(timed(clock, msm_b, || self.b.msm::<G::Fr>(&queries.b, &integers, &[], merges)))
+            Ok(timed(clock, msm_b, || self.b.msm::<G::Fr>(&queries.b, integers, &[], merges)))
         };
-        let mut point_a = || -> Result<_, Failure> {
+        let mut point_a = || -> Result<_, ProveError> {
             check(stop)?;
-            Ok(timed(clock, msm_a, || self.a.msm::<G::Fr>(&queries.a, &integers, &[], merges)))
+            Ok(timed(clock, msm_a, || self.a.msm::<G::Fr>(&queries.a, integers, &[], merges)))
         };
-        let (c, (b, a)) = match reduction.sizes().1 > OVERLAPPING_DOMAIN_MAX {
+        let (c, (b, a)) = match reduction.shape().domain > OVERLAPPING_DOMAIN_MAX {
             true => (point_c(), (point_b(), point_a())),
             false => rayon::join(point_c, || rayon::join(point_b, point_a)),
         };
         Ok((Points { a: a?, b: b?, c: c? }, times))
-    }
-
-    /// Computes tables of multiples of the points, of at most `bytes_max` bytes. Calls `pause`
-    /// after every few milliseconds of a thread's work.
-    pub fn make_tables(&self, bytes_max: u64, pause: &dyn Fn()) {
-        self.make_tables_of([true; 3], bytes_max, pause);
-    }
-
-    /// Size in bytes of the tables that [`Self::make_tables`] would make.
-    pub fn tables_bytes_for(&self, bytes_max: u64) -> u64 {
-        self.tables_bytes_of([true; 3], bytes_max)
-    }
-
-    /// Which of the queries A, B and C would gain from tables, judging by the proofs so far.
-    pub(crate) fn gaining_queries(&self) -> [bool; 3] {
-        let (a, b, c) = (&self.a.bases, &self.b.bases, &self.c.bases);
-        let is_small = self.reduction.sizes().1 <= TABLES_DOMAIN_MAX;
-        [a.had_long_scalars(), b.had_long_scalars(), c.had_long_scalars()]
-            .map(|is_long| is_long && is_small)
-    }
-
-    pub(crate) fn make_tables_of(&self, queries: [bool; 3], bytes_max: u64, pause: &dyn Fn()) {
-        let [a, b, c] = self.table_shares(queries, bytes_max);
-        self.a.bases.make_tables(self.instructions, a, pause);
-        self.c.bases.make_tables(self.instructions, c, pause);
-        self.b.bases.make_tables(self.instructions, b, pause);
-    }
-
-    pub(crate) fn tables_bytes_of(&self, queries: [bool; 3], bytes_max: u64) -> u64 {
-        let [a, b, c] = self.table_shares(queries, bytes_max);
-        let of_g1 = self.a.bases.tables_bytes_for(a) + self.c.bases.tables_bytes_for(c);
-        of_g1 + self.b.bases.tables_bytes_for(b)
-    }
-
-    /// Divides `bytes_max` among the chosen queries in proportion to the bytes of their points,
-    /// without images. A point of G2 takes more memory and more time than one of G1.
-    fn table_shares(&self, queries: [bool; 3], bytes_max: u64) -> [u64; 3] {
-        let (a, b, c) = (&self.a.bases, &self.b.bases, &self.c.bases);
-        let bytes = [a.bytes_of_points(), b.bytes_of_points(), c.bytes_of_points()];
-        let points = [0, 1, 2].map(|query| u64::from(queries[query]) * bytes[query]);
-        let all = u128::from(points.iter().sum::<u64>().max(1));
-        points.map(|points| (u128::from(bytes_max) * u128::from(points) / all) as u64)
-    }
-
-    /// Drops the tables. Running proofs keep them until they end.
-    pub fn drop_tables(&self) {
-        self.a.bases.drop_tables();
-        self.b.bases.drop_tables();
-        self.c.bases.drop_tables();
     }
 
     /// An upper bound of the memory that one proof takes in addition to the key. It holds with the
@@ -267,20 +209,14 @@ impl<G: Groups, R: QapReduction<Fr = G::Fr>> ProvingKey<G, R> {
 
     fn bound_with(&self, queries: &Queries<'_, G>) -> MemoryBound {
         let sums = [self.a.bound(&queries.a), self.b.bound(&queries.b), self.c.bound(&queries.c)];
-        let (wires, domain) = self.reduction.sizes();
+        let KeyShape { wires, domain, .. } = self.reduction.shape();
         let phases = phases(wires, domain, self.reduction.quotient_memory(), sums);
         phases.into_iter().fold(MemoryBound::default(), MemoryBound::or)
     }
 
-    /// Memory that the key takes, in bytes, including its tables.
-    pub fn bytes(&self) -> u64 {
-        let points = self.a.bytes().0 + self.b.bytes().0 + self.c.bytes().0;
-        points + self.tables_bytes() + self.reduction.bytes()
-    }
-
-    /// The part of [`Self::bytes`] that the tables take.
-    pub fn tables_bytes(&self) -> u64 {
-        self.a.bytes().1 + self.b.bytes().1 + self.c.bytes().1
+    /// Memory that the key takes, in bytes, without its tables.
+    pub fn bare_bytes(&self) -> u64 {
+        self.a.bytes().0 + self.b.bytes().0 + self.c.bytes().0 + self.reduction.bytes()
     }
 }
 
@@ -301,8 +237,8 @@ pub(crate) fn phases(
     phases.map(|phase| bytes(32 * wires as u64) + phase)
 }
 
-fn check(stop: &Stop) -> Result<(), Failure> {
-    if stop.is_stopped() { Err(Failure::Stopped) } else { Ok(()) }
+fn check(stop: &Stop) -> Result<(), ProveError> {
+    if stop.is_stopped() { Err(ProveError::Stopped) } else { Ok(()) }
 }
 
 pub fn timed<T>(clock: Clock<'_>, time: &mut Duration, work: impl FnOnce() -> T) -> T {

@@ -1,28 +1,24 @@
 //! The QAP of circom and snarkjs: the quotient for a `.zkey`, and the loading of its queries.
 
 use std::io::{Read, Seek};
-use std::ops::Deref;
 
-use rand_core::CryptoRngCore;
 use zkpnet_algebra::Instructions;
 use zkpnet_algebra::field::Integer;
 use zkpnet_algebra::msm::BasesBuilder;
 use zkpnet_algebra::ntt::Evaluations;
 use zkpnet_algebra::wiped::Wiped;
-use zkpnet_circom::{Part, ProofPoints, R1cs, SharedFile, Witness, Zkey};
+use zkpnet_circom::{Part, R1cs, SharedFile, Witness, Zkey};
 
-use crate::backend::{Sums, decode, encode};
-use crate::blinding::blinding_factors;
+use crate::LoadError;
 use crate::curves::{ArkBridge, Engine, VerifyingKey};
 use crate::domain::Domain;
 use crate::lists::read_unchecked;
 use crate::prepared::Prepared;
-use crate::proving_key::{self, Failure, Job, QapReduction, QuotientMemory};
+use crate::proving_key::{self, KeyShape, QapReduction, QuotientMemory};
 use crate::query::{Query, Wires};
 use crate::r1cs::{CheckedRows, Constraints};
 use crate::zkey::check::check_size;
 use crate::zkey::coefficients;
-use crate::{LoadError, ProveError};
 
 /// The key of one circuit, ready for proofs.
 pub(crate) type CircomProvingKey<E> = proving_key::ProvingKey<E, CircomReduction<E>>;
@@ -37,18 +33,18 @@ pub(crate) struct CircomReduction<E: Engine> {
 
 impl<E: Engine> QapReduction for CircomReduction<E> {
     type Fr = E::Fr;
-    type Witness<'a> = &'a Witness;
     type Evaluations = Evaluations<E::Fr>;
 
-    fn sizes(&self) -> (usize, usize) {
-        (self.constraints.wires(), self.domain.size())
+    fn shape(&self) -> KeyShape {
+        KeyShape {
+            wires: self.constraints.wires(),
+            constraints: self.constraints.constraints(),
+            domain: self.domain.size(),
+            is_prepared: self.prepared.is_some(),
+        }
     }
 
-    fn evaluate(
-        &self,
-        witness: &Self::Witness<'_>,
-        defers_check: bool,
-    ) -> Result<Evaluations<E::Fr>, usize> {
+    fn evaluate(&self, witness: &Witness, defers_check: bool) -> Result<Evaluations<E::Fr>, usize> {
         let folded = self.prepared.as_ref().map_or([false; 2], |prepared| prepared.constants);
         let checked = match (defers_check, &self.prepared) {
             (false, _) => CheckedRows::All,
@@ -59,10 +55,6 @@ impl<E: Engine> QapReduction for CircomReduction<E> {
         let wants_c = self.lens()[1] > 0;
         let [a, b, c] = self.constraints.rows(&self.domain, witness, folded, wants_c, checked)?;
         Ok(Evaluations { a, b, c })
-    }
-
-    fn integers(witness: Self::Witness<'_>) -> impl Deref<Target = [[u8; 32]]> + Sync {
-        witness.values()
     }
 
     fn quotient(&self, evaluations: Evaluations<E::Fr>) -> Wiped<Integer> {
@@ -199,39 +191,4 @@ fn read_l_and_h<E: Engine>(
         points.set([odd_root, odd_root + 8].map(|it| first + domain.place_of(it)), point);
     })?;
     Ok(Query { wires, bases: points.finish() })
-}
-
-/// The sums of a proof, computed on the CPU. With a bad key, its points can be anywhere.
-pub(crate) fn sums<E: Engine>(
-    key: &CircomProvingKey<E>,
-    witness: &Witness,
-    job: Job<'_>,
-) -> Result<Sums, ProveError> {
-    if witness.curve() != E::CURVE || witness.values().len() != key.reduction.sizes().0 {
-        return Err(ProveError::OtherCircuit);
-    }
-    match key.sums(witness, job) {
-        Ok((points, times)) => Ok(Sums { points: encode(&points), times }),
-        Err(Failure::Unsatisfied(constraint)) => Err(ProveError::Unsatisfied { constraint }),
-        Err(Failure::Stopped) => Err(ProveError::Stopped),
-    }
-}
-
-/// Blinds the sums of any back end. `None` if they are no coordinates.
-pub(crate) fn blind<E: Engine>(
-    key: &CircomProvingKey<E>,
-    sums: &Sums,
-    rng: &mut dyn CryptoRngCore,
-) -> Option<ProofPoints> {
-    let factors = blinding_factors::<E>(rng);
-    Some(key.blind(decode(&sums.points)?, [&factors[0], &factors[1]]).to_ark().coordinates())
-}
-
-/// Checks all constraints.
-pub(crate) fn check<E: Engine>(
-    key: &CircomProvingKey<E>,
-    witness: &Witness,
-) -> Result<(), ProveError> {
-    let evaluated = key.reduction.evaluate(&witness, false);
-    evaluated.map(drop).map_err(|constraint| ProveError::Unsatisfied { constraint })
 }

@@ -9,11 +9,12 @@ use ark_bls12_381::Bls12_381;
 use ark_bn254::Bn254;
 use ark_ec::AffineRepr;
 use ark_ff::{FftField, PrimeField};
-use rand_core::{CryptoRng, CryptoRngCore, RngCore};
+use rand_core::CryptoRng;
 use thiserror::Error;
 use zkpnet_algebra::msm::fixed_base::{BATCH, FixedBase};
+use zkpnet_algebra::parallel;
+use zkpnet_algebra::random::Sample;
 use zkpnet_algebra::wiped::Wiped;
-use zkpnet_algebra::{Instructions, parallel};
 use zkpnet_circom::{Curve, Part, R1cs, ZkeyHeader, ZkeyWriter};
 
 use crate::curves::{ArkBridge, Engine, integer};
@@ -53,7 +54,7 @@ pub enum GenerateError {
 pub fn generate(
     r1cs: &R1cs,
     mut file: impl Write + Seek,
-    rng: &mut (impl RngCore + CryptoRng),
+    rng: &mut impl CryptoRng,
     progress: &KeygenProgress,
     stop: &Stop,
 ) -> Result<(), GenerateError> {
@@ -69,7 +70,7 @@ impl<T: Write + Seek> Output for T {}
 fn generate_any(
     r1cs: &R1cs,
     file: &mut dyn Output,
-    mut rng: &mut dyn CryptoRngCore,
+    mut rng: &mut dyn CryptoRng,
     progress: &KeygenProgress,
     stop: &Stop,
 ) -> Result<(), GenerateError> {
@@ -83,7 +84,7 @@ fn generate_any(
 fn generate_on<E: Engine>(
     r1cs: &R1cs,
     file: impl Write + Seek,
-    rng: &mut (impl RngCore + CryptoRng),
+    rng: &mut impl CryptoRng,
     progress: &KeygenProgress,
     stop: &Stop,
 ) -> Result<(), GenerateError> {
@@ -150,7 +151,7 @@ struct Scalars<F: Copy> {
 }
 
 impl<F: Element + PrimeField> Scalars<F> {
-    fn random(constraints: &Constraints<F>, rng: &mut (impl RngCore + CryptoRng)) -> Self {
+    fn random(constraints: &Constraints<F>, rng: &mut impl CryptoRng) -> Self {
         let len = constraints.domain();
         let psi = psi::<F>(len.ilog2());
         let mut trapdoor = Wiped::with_capacity(F::ZERO, 4);
@@ -191,9 +192,9 @@ impl<F: Element + PrimeField> Scalars<F> {
     }
 }
 
-fn nonzero<F: Element>(rng: &mut (impl RngCore + CryptoRng)) -> F {
+fn nonzero<F: Element>(rng: &mut impl CryptoRng) -> F {
     loop {
-        let value = F::rand(&mut *rng);
+        let value = F::sample(&mut *rng);
         if value != F::ZERO {
             return value;
         }
@@ -230,7 +231,7 @@ type ScalarOf<C> = <<C as ArkBridge>::Point as AffineRepr>::ScalarField;
 
 /// Tables for about `count` multiples of the generator.
 fn tables<C: ArkBridge>(count: usize) -> FixedBase<C> {
-    FixedBase::new(&C::from_ark(&C::Point::generator()), count, Instructions::Best)
+    FixedBase::new(&C::from_ark(&C::Point::generator()), count)
 }
 
 /// The multiples as a `.zkey` has them.

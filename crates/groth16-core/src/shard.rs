@@ -13,7 +13,7 @@
 use std::cell::OnceCell;
 
 use ark_ec::AffineRepr;
-use rand_core::CryptoRngCore;
+use rand_core::CryptoRng;
 use zkpnet_algebra::Instructions;
 use zkpnet_algebra::curve::{Affine, Curve as _};
 use zkpnet_algebra::field::{BaseField, Prime254};
@@ -60,7 +60,7 @@ pub trait Shard {
         sums: &[u8],
         verifier: &Verifier,
         signals: &[[u8; 32]],
-        rng: &mut dyn CryptoRngCore,
+        rng: &mut dyn CryptoRng,
     ) -> Option<Proof>;
 }
 
@@ -147,7 +147,7 @@ impl<E: Engine> Shard for OnCurve<E> {
         sums: &[u8],
         verifier: &Verifier,
         signals: &[[u8; 32]],
-        rng: &mut dyn CryptoRngCore,
+        rng: &mut dyn CryptoRng,
     ) -> Option<Proof> {
         let ZkeyHeader { alpha1, beta2, delta2, .. } = &self.header;
         let mut a = E::Group1::projective(decode_point::<E::Group1>(alpha1)?);

@@ -6,7 +6,7 @@ use std::io::{Read, Seek};
 use ark_bls12_381::Bls12_381;
 use ark_bn254::Bn254;
 use ark_ec::AffineRepr;
-use rand_core::{CryptoRng, CryptoRngCore, RngCore};
+use rand_core::CryptoRng;
 use thiserror::Error;
 use zkpnet_circom::{AnyFile, Curve, KeyPoints, ProofPoints, Zkey};
 
@@ -180,6 +180,13 @@ impl Proof {
             Points::Bls12_381(_) => Curve::Bls12_381,
             Points::Bn254(_) => Curve::Bn254,
         }
+    }
+
+    /// The points in the types of `blstrs`. `None` on another curve.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn in_blstrs(&self) -> Option<curves::Points<Bls12_381>> {
+        Bls12_381::own(&self.points).map(curves::Points::from_ark)
     }
 
     /// The only encoding of this proof. See [`Proof::from_bytes`].
@@ -382,7 +389,7 @@ impl Verifier {
     pub fn verify_batch(
         &self,
         claims: &[Claim<'_>],
-        rng: &mut (impl RngCore + CryptoRng),
+        rng: &mut impl CryptoRng,
     ) -> Vec<Result<bool, VerifyError>> {
         self.verify_all(claims, rng)
     }
@@ -392,7 +399,7 @@ impl Verifier {
     fn verify_all(
         &self,
         claims: &[Claim<'_>],
-        mut rng: &mut dyn CryptoRngCore,
+        mut rng: &mut dyn CryptoRng,
     ) -> Vec<Result<bool, VerifyError>> {
         match &self.prepared {
             Prepared::Bls12_381(key) => self.batch::<Bls12_381>(key, claims, &mut rng),
@@ -404,7 +411,7 @@ impl Verifier {
         &self,
         key: &E::PreparedVerifyingKey,
         claims: &[Claim<'_>],
-        rng: &mut (impl RngCore + CryptoRng),
+        rng: &mut impl CryptoRng,
     ) -> Vec<Result<bool, VerifyError>> {
         let (mut readable, mut verdicts) = (Vec::new(), Vec::with_capacity(claims.len()));
         for claim in claims {

@@ -10,7 +10,8 @@ use std::fs::File;
 use std::io::BufWriter;
 use std::time::Instant;
 
-use rand_core::OsRng;
+use getrandom::SysRng;
+use rand_core::UnwrapErr;
 use zkpnet_circom::{R1cs, Witness, Zkey};
 use zkpnet_groth16::circom::{PointChecks, Prover, check_witness, generate, memory_to_prove};
 use zkpnet_groth16::{Instructions, KeygenProgress, Stop};
@@ -23,7 +24,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     let r1cs = timed("read the constraints", || R1cs::read(File::open(r1cs)?))?;
     let [witness, instructions @ ..] = witness else {
         let (file, progress) = (BufWriter::new(File::create(key)?), KeygenProgress::default());
-        let make = || generate(&r1cs, file, &mut OsRng, &progress, &Stop::new());
+        let make = || generate(&r1cs, file, &mut UnwrapErr(SysRng), &progress, &Stop::new());
         return Ok(timed("make a key", make)?);
     };
     let witness = Witness::read(File::open(witness)?)?;
@@ -45,7 +46,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     for _ in 0..5 {
         let begin = Instant::now();
         let clock = || begin.elapsed();
-        let prove = || prover.prove_timed(&witness, &mut OsRng, &Stop::new(), &clock);
+        let prove = || prover.prove_timed(&witness, &mut UnwrapErr(SysRng), &Stop::new(), &clock);
         let (proof, times) = timed("prove", prove)?;
         println!("  {} bytes, {times:?}", proof.as_bytes().len());
     }

@@ -2,7 +2,8 @@
 
 use bellman::{Circuit, ConstraintSystem, SynthesisError};
 use blstrs::Scalar;
-use rand_core::OsRng;
+use getrandom::SysRng;
+use rand_core::UnwrapErr;
 use zkpnet_groth16::bls12_381::{ProofBytes, Prover, Verifier, generate_parameters};
 use zkpnet_groth16::{KeygenProgress, Stop};
 
@@ -32,12 +33,13 @@ impl Circuit<Scalar> for Cubic {
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     // Once for each circuit.
     let blank = Cubic { x: None };
-    let key = generate_parameters(blank.clone(), &mut OsRng, &KeygenProgress::default())?;
+    let key =
+        generate_parameters(blank.clone(), &mut UnwrapErr(SysRng), &KeygenProgress::default())?;
     let prover = Prover::new(blank, &key)?;
 
     // For each proof.
     let circuit = Cubic { x: Some(Scalar::from(3)) };
-    let proof = ProofBytes::from(&prover.prove(circuit, &mut OsRng, &Stop::new())?);
+    let proof = ProofBytes::from(&prover.prove(circuit, &mut UnwrapErr(SysRng), &Stop::new())?);
     println!("{proof}");
 
     // Checking a proof needs only `key.vk`, the proof and its public inputs.

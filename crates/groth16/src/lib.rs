@@ -32,7 +32,8 @@ pub mod circom {
     };
     #[doc(hidden)]
     pub use zkpnet_groth16_core::{
-        ConvertError, Job, Shortcuts, convert_arkworks, prepare_eliminating,
+        ConvertError, Job, Shortcuts, backend::Backend, convert_arkworks, prepare_eliminating,
+        tables,
     };
 
     /// The steps of a ceremony. [`steps::Step`] describes their order.
@@ -46,6 +47,8 @@ pub mod circom {
 
 /// Circuits of bellman, on BLS12-381.
 pub mod bls12_381 {
+    #[doc(hidden)]
+    pub use zkpnet_bellman::witness_of;
     pub use zkpnet_bellman::{
         PROOF_BYTES, ProofBytes, Proven, Prover, ReferenceVerifier, Verifier, generate_parameters,
         has_valid_points, values_of,

@@ -7,7 +7,8 @@
 use std::time::Duration;
 
 use blake3::{Hasher, OutputReader};
-use rand_core::{CryptoRng, OsRng, RngCore, impls};
+use getrandom::SysRng;
+use rand_core::{Infallible, Rng, TryCryptoRng, TryRng, UnwrapErr, utils};
 use rayon::prelude::*;
 use zeroize::Zeroizing;
 
@@ -22,7 +23,7 @@ impl Blinding {
     #[must_use]
     pub fn new(key: &[u8], secrets: &[[u8; 32]]) -> Self {
         let mut random = Zeroizing::new([0; 32]);
-        OsRng.fill_bytes(&mut *random);
+        UnwrapErr(SysRng).fill_bytes(&mut *random);
         Self::from_parts(&random, crate::platform::unix_time(), key, secrets)
     }
 
@@ -43,26 +44,24 @@ impl Drop for Blinding {
     }
 }
 
-impl RngCore for Blinding {
-    fn next_u32(&mut self) -> u32 {
-        impls::next_u32_via_fill(self)
+impl TryRng for Blinding {
+    type Error = Infallible;
+
+    fn try_next_u32(&mut self) -> Result<u32, Infallible> {
+        utils::next_word_via_fill(self)
     }
 
-    fn next_u64(&mut self) -> u64 {
-        impls::next_u64_via_fill(self)
+    fn try_next_u64(&mut self) -> Result<u64, Infallible> {
+        utils::next_word_via_fill(self)
     }
 
-    fn fill_bytes(&mut self, bytes: &mut [u8]) {
+    fn try_fill_bytes(&mut self, bytes: &mut [u8]) -> Result<(), Infallible> {
         self.0.fill(bytes);
-    }
-
-    fn try_fill_bytes(&mut self, bytes: &mut [u8]) -> Result<(), rand_core::Error> {
-        self.fill_bytes(bytes);
         Ok(())
     }
 }
 
-impl CryptoRng for Blinding {}
+impl TryCryptoRng for Blinding {}
 
 #[cfg(test)]
 mod tests {

@@ -132,7 +132,9 @@ impl Circuit {
         self.prove_anywhere(witness, Job::new(&Stop::new(), &|| Duration::ZERO))
     }
 
-    fn prove_anywhere(&self, witness: &Witness, job: Job<'_>) -> Result<Proof, ProveError> {
+    /// Proves on a card where that is faster, and otherwise on the CPU.
+    #[doc(hidden)]
+    pub fn prove_anywhere(&self, witness: &Witness, job: Job<'_>) -> Result<Proof, ProveError> {
         let job = Job { shortcuts: self.shortcuts, ..job };
         self.prove_on_card(witness, job)
             .or_else(|fallback| self.prove_on_cpu(witness, job, fallback))
@@ -215,7 +217,7 @@ impl Circuit {
         Ok(self.with_signals(proof, witness, times))
     }
 
-    fn blinding(&self, witness: &Witness) -> Blinding {
+    pub fn blinding(&self, witness: &Witness) -> Blinding {
         Blinding::new(self.verifier().as_bytes(), witness.values())
     }
 

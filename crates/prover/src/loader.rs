@@ -182,6 +182,19 @@ impl Circuit {
         )
     }
 
+    /// Takes a key that is loaded already. It proves finished witnesses on the CPU.
+    #[doc(hidden)]
+    #[cfg(not(target_arch = "wasm32"))]
+    pub fn from_prover(prover: Prover) -> Self {
+        use zkpnet_gpu::cards::{Cards, Offload, Size};
+        Self {
+            calculator: WitnessCalculator::from_prover(&prover),
+            offload: Offload::new(Cards::none(), Size::of_loaded(&prover)),
+            prover: Arc::new(prover),
+            shortcuts: Shortcuts::default(),
+        }
+    }
+
     fn from_parts(
         calculator: impl FnOnce() -> Result<WitnessCalculator, LoadError>,
         key: Zkey<impl Read + Seek + Send>,

@@ -100,7 +100,24 @@ impl WitnessCalculator {
 
     /// Takes only finished witnesses.
     pub(super) fn from_key(header: &ZkeyHeader) -> Self {
-        let sizes = Sizes::from_key(header);
+        Self::with_sizes(Sizes::from_key(header))
+    }
+
+    /// As [`Self::from_key`], for a loaded key.
+    #[cfg(not(target_arch = "wasm32"))]
+    pub(super) fn from_prover(prover: &zkpnet_groth16_core::Prover) -> Self {
+        let mut calculator = Self::with_sizes(Sizes {
+            curve: prover.curve(),
+            wires: prover.shape().wires as u32,
+            public_signals: prover.verifier().public_signals() as u32,
+            outputs: None,
+            source: Artifact::Key,
+        });
+        calculator.set_constraints(prover.constraints());
+        calculator
+    }
+
+    fn with_sizes(sizes: Sizes) -> Self {
         let description = Description::new(sizes.curve, 0, sizes.public_signals, None);
         let details = Details { wires: Some(sizes.wires), ..description.into() };
         Self { details, generator: None, sources: Sources::default(), sizes, for_program: None }

@@ -3,6 +3,7 @@
 //!
 //! This is a part of `zkpnet-prover`, and can change in any release.
 
+pub mod device_choice;
 mod draft;
 pub mod git;
 mod locked_stack;

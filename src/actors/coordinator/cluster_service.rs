@@ -17,11 +17,10 @@ use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use zkpnet_ledger::{Command, Digest, Ledger, LogIndex, RulesVersion};
+use zkpnet_ledger::{Command, Digest, Ledger, LogIndex, RulesVersion, UsedBlob};
 use zkpnet_raft::{
     AdminError, JoinError, MemberRole, NodeId, PeerReport, ProposeError, RaftService,
 };
-use zkpnet_store::UsedBlob;
 
 /// How long a query may take: two probes of each member, one after the other.
 const STATUS_LIMIT: Duration = Duration::from_secs(5);

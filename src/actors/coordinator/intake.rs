@@ -305,13 +305,8 @@ impl Intake<'_> {
             true => Some(circuits.digest_of(client, inputs, options.clone()).await?),
             false => None,
         };
-        if let Some(earlier) = earlier {
-            let signals = match self.tasks.compares_inputs() {
-                true => Some(Vec::new()),
-                false => circuits.signals_of_retry(client, earlier, &circuit, inputs).await?,
-            };
-            let signals = signals.ok_or(TaskError::IdempotencyConflict)?;
-            let new = new(Statement::repeating(circuit, signals));
+        if earlier.is_some() {
+            let new = new(Statement::repeating(circuit, Vec::new()));
             return Ok((CheckedRequest { digest, ..new }, Duration::ZERO));
         }
         self.require(&circuit, None).await?;

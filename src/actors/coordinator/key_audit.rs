@@ -8,7 +8,7 @@ use super::raft_node::RaftNodeHandle;
 use zkpnet_groth16::circom::{LoadError, Verifier};
 use zkpnet_ledger::{BlobId, BlobKind, Circuit, Command, Digest};
 use zkpnet_proof::circom::check_key_secret;
-use zkpnet_proof::{AnyVerifyingKey, KeyOrigin};
+use zkpnet_proof::{KeyOrigin, VerifyingKey};
 use zkpnet_store::Store;
 
 /// The result of one step.
@@ -63,7 +63,7 @@ pub(super) async fn audit_next(
 
 /// Why anyone can forge proofs with a key, if that is so. Reads its `.zkey` in `files`. Blocks.
 fn weakness(key: &Circuit, files: Option<&Store>) -> Option<String> {
-    let verifier = AnyVerifyingKey::read(&key.verifying_key_bytes).ok()?;
+    let verifier = VerifyingKey::read(&key.verifying_key_bytes).ok()?;
     let of_points = Verifier::from_points(verifier.points()).err().filter(LoadError::is_forgeable);
     of_points.map(|error| error.to_string()).or_else(|| {
         let path = files?.path(&key.proving_key);

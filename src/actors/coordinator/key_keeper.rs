@@ -21,8 +21,9 @@ use crate::runtime::{
     Address, Ask, AskError, CpuPool, JobError, Party, Supervised, SupervisorHandle, on_own_threads,
 };
 use actix::{Actor, ActorFutureExt, AsyncContext, Context, Handler, Message, SpawnHandle};
+use getrandom::SysRng;
 use parking_lot::Mutex;
-use rand_core::OsRng;
+use rand_core::UnwrapErr;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -33,7 +34,7 @@ use zkpnet_ledger::{
 };
 use zkpnet_proof::{CircuitSpec, KeyError, KeyOrigin, ProvingKey, Stop, catalog, circom};
 use zkpnet_raft::ProposeError;
-use zkpnet_store::{Holding, KeyLayout, Pin, Store};
+use zkpnet_store::{Holding, Pin, Store};
 
 /// The pause after a key could not be made or registered.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
@@ -327,14 +328,13 @@ impl Parts {
             };
             leading_term(&raft.leadership()).is_some() && raft.with_ledger(is_missing)
         };
-        let layout = self.raft.with_ledger(KeyLayout::for_ledger);
         let provide = move |store: &Store,
                             workshop: &dyn KeygenExecutor,
                             progress: &KeygenProgress| match &wanted {
             _ if !is_needed(&own_id) => Ok(None),
             KeylessCircuit::BuiltIn(spec) => {
                 let key = find_or_make(store, workshop, spec, progress);
-                key.and_then(|key| keep(store, &own_id, &key, layout))
+                key.and_then(|key| keep(store, &own_id, &key))
                     .map(Some)
                     .map_err(|error| error.to_string())
             }
@@ -449,10 +449,12 @@ fn make(
         "makes a key (key origin dev: made by one machine's randomness)"
     );
     let mut made = None;
-    let mut make = || made = Some(ProvingKey::generate_with(spec, &mut OsRng, progress));
+    let mut make =
+        || made = Some(ProvingKey::generate_with(spec, &mut UnwrapErr(SysRng), progress));
     workshop.run(&mut make);
     // If the workshop did not run the work, the key is made here.
-    let key = made.unwrap_or_else(|| ProvingKey::generate_with(spec, &mut OsRng, progress))?;
+    let key =
+        made.unwrap_or_else(|| ProvingKey::generate_with(spec, &mut UnwrapErr(SysRng), progress))?;
     tracing::info!(
         circuit = spec.name,
         took_ms = zkpnet_base::common::millis(began.elapsed()),
@@ -462,13 +464,8 @@ fn make(
 }
 
 /// Stores the key of a Merkle circuit. The pin keeps it until the ledger names it.
-fn keep(
-    store: &Store,
-    id: &CircuitId,
-    key: &ProvingKey,
-    layout: KeyLayout,
-) -> Result<(Circuit, Pin), KeyError> {
-    Ok((registration(id.clone(), key), store.put_key(key, layout)?))
+fn keep(store: &Store, id: &CircuitId, key: &ProvingKey) -> Result<(Circuit, Pin), KeyError> {
+    Ok((registration(id.clone(), key), store.put_key(key)?))
 }
 
 /// The ledger's record of a Merkle circuit's key.
@@ -650,15 +647,10 @@ impl Parts {
         if leading_term(&self.raft.leadership()).is_none() {
             return Err(ReplaceKeyError::NotLeader);
         }
-        let question = |ledger: &Ledger| {
-            (
-                ledger.circuit(&id).map(|circuit| circuit.verifying_key),
-                KeyLayout::for_ledger(ledger),
-            )
-        };
+        let question = |ledger: &Ledger| ledger.circuit(&id).map(|circuit| circuit.verifying_key);
         let unavailable =
             |error: &dyn std::error::Error| ReplaceKeyError::Unavailable(error.to_string());
-        let (known, layout) = self.raft.with_ledger(question);
+        let known = self.raft.with_ledger(question);
         let spec = catalog::find(id.as_str()).filter(|_| known.is_some() || replaces.is_none());
         let Some(spec) = spec else { return Err(ReplaceKeyError::NoKey(id)) };
         if let Some(known) = known.filter(|known| Some(*known) != replaces) {
@@ -676,7 +668,7 @@ impl Parts {
                 Some(digest) => store.chosen_key(spec, &digest),
                 None => make(workshop, spec, progress),
             };
-            keep(store, &own_id, &key?, layout)
+            keep(store, &own_id, &key?)
         });
         let provided = provided.await.map_err(|error| unavailable(&error))?;
         let (circuit, _key) =

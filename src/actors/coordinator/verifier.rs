@@ -22,7 +22,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use zkpnet_base::telemetry::table;
 use zkpnet_ledger::{Digest, Policy};
-use zkpnet_proof::{AnyVerifyingKey, Bytes32, VerifyError};
+use zkpnet_proof::{Bytes32, VerifyError, VerifyingKey};
 
 /// How long a check may take, including its time in the queue.
 const CHECK_LIMIT: Duration = Duration::from_secs(20);
@@ -52,21 +52,11 @@ pub struct Verdict {
     pub took: Duration,
 }
 
-/// The proof or its inputs are not encoded correctly, so the proof is neither valid nor invalid.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum VerifyRefused {
-    #[error("{0}")]
-    Format(#[from] zkpnet_groth16::ProofFormatError),
-    /// A point or a public input is invalid.
-    #[error("{0}")]
-    Encoding(#[from] VerifyError),
-}
-
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CheckError {
     /// The proof or its inputs are not encoded correctly.
     #[error(transparent)]
-    Refused(#[from] VerifyRefused),
+    Refused(#[from] VerifyError),
     /// The pool is overloaded, or the check panicked.
     #[error(transparent)]
     Job(#[from] JobError),
@@ -182,7 +172,7 @@ impl Meters {
         }
     }
 
-    fn count(&self, verdict: &Result<bool, VerifyRefused>, took: Duration) {
+    fn count(&self, verdict: &Result<bool, VerifyError>, took: Duration) {
         self.seconds.record(took);
         let counter = match verdict {
             Ok(true) => &self.valid,
@@ -198,7 +188,7 @@ impl Meters {
 struct Checks {
     pool: CpuPool,
     meters: Arc<Meters>,
-    prepared: Arc<Cache<Digest, Arc<AnyVerifyingKey>>>,
+    prepared: Arc<Cache<Digest, Arc<VerifyingKey>>>,
     waiting: Arc<Mutex<Waiting>>,
 }
 
@@ -275,10 +265,10 @@ impl Checks {
         batch.retain(|pending| pending.reply.is_awaited());
         let began = Instant::now();
         let Some(first) = batch.first() else { return };
-        let prepare = || AnyVerifyingKey::from_ledger(&first.request.key_bytes).map(Arc::new);
+        let prepare = || VerifyingKey::from_ledger(&first.request.key_bytes).map(Arc::new);
         let verdicts = match self.prepared.get_or_make(key, party, prepare) {
             Ok(key) => check_with(&key, &batch),
-            Err(error) => vec![Err(VerifyError::from(error).into()); batch.len()],
+            Err(error) => vec![Err(error); batch.len()],
         };
         let took = began.elapsed() / u32::try_from(batch.len()).unwrap_or(u32::MAX);
         for (pending, verdict) in batch.into_iter().zip(verdicts) {
@@ -289,11 +279,11 @@ impl Checks {
     }
 }
 
-fn check_with(key: &AnyVerifyingKey, batch: &[Pending]) -> Vec<Result<bool, VerifyRefused>> {
+fn check_with(key: &VerifyingKey, batch: &[Pending]) -> Vec<Result<bool, VerifyError>> {
     let requests = batch.iter().map(|pending| &pending.request);
     let claims: Vec<(&[u8], &[Bytes32])> =
         requests.map(|request| (&*request.proof, &*request.public_inputs)).collect();
-    key.verify_batch(&claims).into_iter().map(|verdict| Ok(verdict?)).collect()
+    key.verify_batch(&claims)
 }
 
 #[cfg(test)]

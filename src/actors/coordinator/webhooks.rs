@@ -17,10 +17,11 @@ use actix::{Actor, ActorFutureExt, AsyncContext, Context, Handler, Message, Spaw
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
+use getrandom::SysRng;
 use hmac::{Hmac, KeyInit as _, Mac as _};
 use hyper::header::{CONTENT_TYPE, USER_AGENT};
 use hyper::{Request, Uri};
-use rand_core::{OsRng, RngCore as _};
+use rand_core::{Rng as _, UnwrapErr};
 use sha2::Sha256;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -94,7 +95,7 @@ impl WebhooksHandle {
     /// Never for a secret of this length.
     pub fn new_secret(&self, webhook: WebhookId) -> Result<NewSecret, SealError> {
         let mut secret = Zeroizing::new([0_u8; SECRET_BYTES]);
-        OsRng.fill_bytes(secret.as_mut_slice());
+        UnwrapErr(SysRng).fill_bytes(secret.as_mut_slice());
         let sealed = self.data_key.seal(sealing_id(webhook), secret.as_slice(), SECRET_BYTES)?;
         Ok(NewSecret { text: text_of(secret.as_slice()), sealed })
     }

@@ -58,7 +58,7 @@ pub(super) fn threads_for(party: Party, threads: usize) -> usize {
 
 /// Runs long parallel work on a rayon pool that ends with it, and waits for it. On the global pool
 /// it would delay the checks of witnesses. If the work panics, this panics.
-pub(crate) fn on_own_threads<T: Send>(
+pub fn on_own_threads<T: Send>(
     name: &'static str,
     party: Party,
     threads_max: usize,
@@ -75,7 +75,7 @@ pub(crate) fn on_own_threads<T: Send>(
 
 /// Runs long work on a rayon pool of one thread, and waits for it. Except on macOS, that thread has
 /// the lowest priority, so it takes little from others. If the work panics, this panics.
-pub(crate) fn on_idle_thread<T: Send>(
+pub fn on_idle_thread<T: Send>(
     name: &'static str,
     work: impl FnOnce() -> T + Send,
 ) -> Result<T, rayon::ThreadPoolBuildError> {
@@ -88,7 +88,7 @@ pub(crate) fn on_idle_thread<T: Send>(
 }
 
 /// Stops work on another thread when its result is not wanted any more.
-pub(crate) struct StopOnDrop(pub(crate) Stop);
+pub struct StopOnDrop(pub Stop);
 
 impl Drop for StopOnDrop {
     fn drop(&mut self) {

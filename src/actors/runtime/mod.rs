@@ -17,7 +17,7 @@ mod supervisor;
 mod wiping;
 
 pub use cache::{Cache, Usage};
-pub(crate) use cores::{StopOnDrop, on_idle_thread, on_own_threads};
+pub use cores::{StopOnDrop, on_idle_thread, on_own_threads};
 pub use cpu_pool::{CpuPool, JobError};
 pub use loops::Loops;
 pub use precedence::{Ahead, Precedence, Turn};

@@ -6,15 +6,15 @@
 
 use super::prover_pool::Groth16Prover;
 use super::session::{SessionHandle, WorkerProfile};
-use crate::coordinator::circuits::{
-    CircuitService, PreparationCall, PreparationNews, PreparationReply,
-};
-use crate::runtime::{Loops, StopOnDrop};
 use futures_util::future::BoxFuture;
 use sha2::{Digest as _, Sha256};
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, TryRecvError, channel};
 use std::time::{Duration, Instant};
+use zkpnet_actors::coordinator::circuits::{
+    CircuitService, PreparationCall, PreparationNews, PreparationReply,
+};
+use zkpnet_actors::runtime::{Loops, StopOnDrop};
 use zkpnet_groth16::{KeygenProgress, KeygenStatus};
 use zkpnet_ledger::{Digest, PreparationJob, TenantName};
 use zkpnet_proof::Stop;

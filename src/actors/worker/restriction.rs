@@ -1,7 +1,7 @@
 //! A restricted worker's own check of its work. It does not rely on the leader's.
 
 use super::session::WorkerProfile;
-use crate::coordinator::worker_registry::is_built_in;
+use zkpnet_actors::coordinator::worker_registry::is_built_in;
 use zkpnet_ledger::{CircuitId, TenantId, TenantName};
 use zkpnet_proof::catalog;
 

@@ -167,16 +167,13 @@ columns! {
     }
 }
 
-/// Rows of `tasks` in the columns that an older schema has.
+/// Rows of `tasks` in the columns of the last release's schema.
 pub(super) struct ReleasedTaskColumns<'a> {
     all: &'a TaskColumns,
-    /// An index of [`Self::COUNTS`].
-    schema: usize,
 }
 
 impl ReleasedTaskColumns<'_> {
-    /// The columns of the versions 2 and 4.
-    const COUNTS: [usize; 2] = [26, 33];
+    const COUNT: usize = 33;
 }
 
 impl Columns for ReleasedTaskColumns<'_> {
@@ -189,16 +186,14 @@ impl Columns for ReleasedTaskColumns<'_> {
     }
 
     fn statement(&self) -> &'static str {
-        static STATEMENTS: LazyLock<[String; 2]> = LazyLock::new(|| {
-            let statement =
-                |count| upsert("tasks", &["id"], &TaskColumns::columns()[..count], true);
-            ReleasedTaskColumns::COUNTS.map(statement)
+        static STATEMENT: LazyLock<String> = LazyLock::new(|| {
+            upsert("tasks", &["id"], &TaskColumns::columns()[..ReleasedTaskColumns::COUNT], true)
         });
-        STATEMENTS[self.schema].as_str()
+        STATEMENT.as_str()
     }
 
     fn parameters(&self) -> Vec<&(dyn ToSql + Sync)> {
-        self.all.parameters().into_iter().take(Self::COUNTS[self.schema]).collect()
+        self.all.parameters().into_iter().take(Self::COUNT).collect()
     }
 }
 
@@ -210,10 +205,7 @@ impl TaskColumns {
     /// `None` if a row needs the newest schema. No task needs a column before the ledger's rules
     /// are raised for it.
     pub(super) fn as_released(&self) -> Option<ReleasedTaskColumns<'_>> {
-        let has_times = self.submitted_by.iter().any(Option::is_some)
-            || self.cpu_us.iter().chain(&self.waiting_ms).any(Option::is_some);
-        let columns = ReleasedTaskColumns { all: self, schema: usize::from(has_times) };
-        self.gpu_us.iter().all(Option::is_none).then_some(columns)
+        self.gpu_us.iter().all(Option::is_none).then_some(ReleasedTaskColumns { all: self })
     }
 
     /// Adds a row.

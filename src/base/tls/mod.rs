@@ -31,7 +31,6 @@ pub use role::{CertRole, RoleError, role_of};
 pub use token::{ClusterToken, TokenError};
 pub use trust::{ServerCheck, remedy};
 
-use rand_core::{OsRng, RngCore as _};
 use rustls::crypto::CryptoProvider;
 use std::sync::Arc;
 use zeroize::Zeroizing;
@@ -47,6 +46,6 @@ pub fn provider() -> Arc<CryptoProvider> {
 /// Fails if the operating system cannot supply random bytes.
 pub fn random_secret() -> std::io::Result<Zeroizing<String>> {
     let mut bytes = Zeroizing::new([0; 32]);
-    OsRng.try_fill_bytes(bytes.as_mut()).map_err(std::io::Error::other)?;
+    getrandom::fill(bytes.as_mut()).map_err(std::io::Error::other)?;
     Ok(Zeroizing::new(hex::encode(bytes.as_ref())))
 }

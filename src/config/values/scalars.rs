@@ -277,7 +277,7 @@ choice!(
     }
 );
 
-impl Value for zkpnet_gpu::cards::Choice {
+impl Value for zkpnet_system::device_choice::Choice {
     const EXPECTED: &'static str = "auto, cpu, gpu or cards such as gpu:0,2";
 
     fn from_text(text: &str) -> Result<Self, Reason> {
@@ -300,16 +300,6 @@ choice!(
         Portable = "portable",
     }
 );
-
-impl From<VectorInstructions> for zkpnet_groth16::Instructions {
-    fn from(instructions: VectorInstructions) -> Self {
-        match instructions {
-            VectorInstructions::Auto => Self::Best,
-            VectorInstructions::Avx2 => Self::Avx2,
-            VectorInstructions::Portable => Self::Portable,
-        }
-    }
-}
 
 choice!(
     /// The TLS mode of the connection to PostgreSQL, in libpq's terms.

@@ -3,7 +3,7 @@
 use super::call::{ApiResult, Call};
 use super::tasks::read::{LIMIT_DEFAULT, parse_limit};
 use crate::access::Caller;
-use crate::problem::{Problem, ProblemCode};
+use crate::problem::Problem;
 use crate::request::{Query, parse_rfc3339, rfc3339};
 use crate::state::AppState;
 use actix_web::HttpResponse;
@@ -37,7 +37,7 @@ pub(crate) const PARAMETERS: [&str; 7] =
         (status = 200, description = "A page", body = AuditResponse),
         (status = 400, description = "A parameter is wrong"),
         (status = 404, description = "The tenant is not the caller's"),
-        (status = 503, description = "Try again, or not all coordinators are upgraded")
+        (status = 503, description = "Try again")
     )
 )]
 pub(crate) async fn list(call: Call) -> ApiResult {
@@ -68,11 +68,10 @@ pub(crate) async fn read_page(
     }
     let read = |ledger: &Ledger| {
         let found = ledger.audit_entries(&filter, before, limit + 1);
-        ledger.is_upgraded().then(|| found.into_iter().cloned().collect::<Vec<_>>())
+        found.into_iter().cloned().collect::<Vec<_>>()
     };
     let found = state.raft.query(read, Consistency::Linearizable).await.map_err(read_error)?;
-    let reason = "not all coordinators run a version that keeps an audit record";
-    let mut entries = found.value.ok_or_else(|| Problem::new(ProblemCode::Unavailable, reason))?;
+    let mut entries = found.value;
     if entries.is_empty()
         && let Some(name) = filter.tenant_name.as_ref().filter(|_| caller.is_operator)
     {

@@ -22,7 +22,7 @@ use zkpnet_circom::{Bn254Parts, Curve, Signal};
 use zkpnet_groth16::circom::Verifier;
 use zkpnet_ledger::{CheckInputs, Circuit, CircuitId, Digest};
 use zkpnet_macros::api_response;
-use zkpnet_proof::{AnyVerifyingKey, catalog};
+use zkpnet_proof::{VerifyingKey, catalog};
 
 /// The encoding of a verifying key, as bellman writes it: alpha, beta (G1 and G2), gamma, delta (G1
 /// and G2) as uncompressed points, a big-endian count, and the points of the public inputs.
@@ -294,7 +294,7 @@ pub(crate) async fn verifying_key(call: Call, path: Path<String>) -> ApiResult {
                 (name, format.verifying_key(key.points(), &registered, dev_key)?)
             }
             None if key.curve() == Curve::Bn254 => {
-                (AnyVerifyingKey::BN254_ENCODING, hex::encode(key.as_bytes()).into())
+                (VerifyingKey::BN254_ENCODING, hex::encode(key.as_bytes()).into())
             }
             None => (KEY_ENCODING, hex::encode(&registered.verifying_key_bytes).into()),
         };
@@ -337,7 +337,7 @@ pub(super) fn key_named(state: &AppState, caller: &Caller, name: &str) -> Result
 /// key, and one with thousands of public signals takes a good part of a second.
 pub(crate) fn read_key(registered: &Circuit) -> Result<Arc<Verifier>, Problem> {
     static LATEST: Cache<Digest, Arc<Verifier>> = Cache::new(32);
-    let read = || AnyVerifyingKey::read(&registered.verifying_key_bytes).map(Arc::new);
+    let read = || VerifyingKey::read(&registered.verifying_key_bytes).map(Arc::new);
     let key = LATEST.get_or_make(registered.verifying_key, owner_of(&registered.id), read);
     key.map_err(|error| Problem::internal(error.to_string()))
 }

@@ -3,10 +3,10 @@
 use crate::problem::Problem;
 use crate::request::Query;
 use actix_web::HttpRequest;
-use zkpnet_circom::{Curve, G1Point, G2Point, KeyPoints};
+use zkpnet_circom::{G1Point, G2Point, KeyPoints};
 use zkpnet_export::{arkworks, evm, gnark, snarkjs};
 use zkpnet_ledger::Circuit;
-use zkpnet_proof::{AnyVerifyingKey, KeyOrigin};
+use zkpnet_proof::{KeyOrigin, VerifyingKey};
 
 /// The query parameter with which a caller accepts a contract for a development key.
 pub(super) const DEV_KEY: &str = "dev_key";
@@ -132,12 +132,10 @@ pub(super) fn key_warning(key: Option<&Circuit>) -> Vec<String> {
 
 /// A key of the same curve and size, without coordinates.
 fn outline(key: &Circuit) -> KeyPoints {
-    let mark = AnyVerifyingKey::bytes_of_answer(AnyVerifyingKey::BN254_ENCODING, Vec::new());
-    let is_bn254 = key.verifying_key_bytes.starts_with(&mark);
     let g1 = G1Point { x: Vec::new(), y: Vec::new() };
     let g2 = || G2Point { x: Default::default(), y: Default::default() };
     KeyPoints {
-        curve: if is_bn254 { Curve::Bn254 } else { Curve::Bls12_381 },
+        curve: VerifyingKey::curve_of(&key.verifying_key_bytes),
         ic: vec![g1.clone(); key.public_inputs as usize + 1],
         alpha: g1,
         beta: g2(),

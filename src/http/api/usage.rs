@@ -3,7 +3,7 @@
 use super::call::{ApiResult, Call};
 use super::tasks::document::whole_ms;
 use crate::access::Caller;
-use crate::problem::{Problem, ProblemCode};
+use crate::problem::Problem;
 use crate::request::Query;
 use crate::request::days::{day_text, month_of, parse_day, parse_month};
 use crate::state::AppState;
@@ -78,10 +78,6 @@ pub(crate) struct Selection {
 impl Selection {
     /// Reads the sums. The caller adds the request's id.
     pub(crate) async fn read(self, state: &AppState) -> Result<UsageTotalsResponse, Problem> {
-        if !state.raft.is_upgraded().await {
-            let detail = "not all coordinators run a version that records usage";
-            return Err(Problem::new(ProblemCode::Unavailable, detail));
-        }
         let question = move |ledger: &Ledger| self.sum(ledger).map_err(Box::new);
         let answer = state.raft.query(question, Consistency::Linearizable).await;
         answer.map_err(read_error)?.value.map_err(|problem| *problem)
@@ -186,7 +182,7 @@ fn days(query: &mut Query, today: Day) -> Result<RangeInclusive<Day>, Problem> {
         (status = 200, description = "The totals", body = UsageTotalsResponse),
         (status = 400, description = "A parameter is wrong, or there would be too many rows"),
         (status = 404, description = "There is no such tenant"),
-        (status = 503, description = "Try again, or the cluster is not upgraded yet")
+        (status = 503, description = "Try again")
     )
 )]
 pub(crate) async fn totals(call: Call) -> ApiResult {

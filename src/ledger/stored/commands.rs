@@ -1,6 +1,6 @@
 //! The bytes of commands. A number and its fields never change once a release has written them.
 
-use super::causes::{cause_from_old, cause_to_old};
+use super::causes::cause_from_old;
 use super::gpu_time::{self, HasGpuTime as _};
 use super::numbered::{Numbered, next, numbered, with_serde};
 use super::old_commands::OldCommand;
@@ -94,29 +94,14 @@ pub enum LogCommand {
 }
 
 impl LogCommand {
-    /// The form in which a leader proposes a command while these rules hold.
+    /// The form in which a leader proposes a command while these rules hold. They must be served.
     #[must_use]
     pub fn new(mut command: Command, rules: RulesVersion) -> Self {
-        if !rules.has_audit_record()
-            && let Command::Audited { command, .. } = command
-        {
-            return Self::new(*command, rules);
-        }
         match &mut command {
-            Command::Submit(groups) if !rules.has_one_task_record() => {
-                return Self::Old(OldCommand::from_groups(std::mem::take(groups)));
-            }
-            // Only these rules find a task by the hash of its key.
             Command::Submit(groups) => groups.iter_mut().flatten().for_each(|new| {
                 new.idempotency_key = new.idempotency_key.as_ref().map(IdempotencyKey::hashed);
             }),
-            Command::Report(report) if !rules.records_usage() => {
-                return Self::new(report.without_effort(), rules);
-            }
             Command::Report(report) if !rules.records_gpu_time() => report.effort.gpu_us = 0,
-            Command::FailAttempt { cause, .. } if !rules.has_one_task_record() => {
-                *cause = cause_to_old(cause.clone());
-            }
             _ => {}
         }
         Self::Current(command)

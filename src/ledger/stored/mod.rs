@@ -1,9 +1,9 @@
 //! The bytes of commands and records, and every layout that a release has written
 //! (`docs/decisions/0011`). Nothing else in the ledger knows that there are several.
 //!
-//! Under version 8 of the rules, this module still writes the layouts of that release, which can
-//! therefore run beside this one, and be installed again. The entry that raises the rules converts
-//! all records, on every member alike.
+//! Under version 8 of the rules, this module still writes that release's records, because a killed
+//! node replays its log under them. The entry that raises the rules converts all records, on every
+//! member alike.
 
 mod causes;
 mod commands;

@@ -2,7 +2,7 @@
 //! until the rules are raised.
 
 use super::numbered::{Numbered, numbered, with_serde};
-use crate::command::{Command, NewTask, TaskOptions};
+use crate::command::Command;
 use crate::digest::Digest;
 use crate::ids::{CircuitId, IdempotencyKey, TaskId, TenantId, UnixMillis};
 use crate::labels::Labels;
@@ -134,45 +134,6 @@ pub(super) fn inverted(fingerprint: Digest) -> Digest {
 }
 
 impl OldCommand {
-    /// The old layout has no place for the tags of inputs, secret outputs and the caller. The
-    /// leader refuses a task that names a verifying key.
-    pub(super) fn from_groups(groups: Vec<Vec<NewTask>>) -> Self {
-        let (mut fields, mut inputs) = (Vec::new(), Vec::new());
-        let mut to_old = |new: NewTask| {
-            let TaskOptions {
-                priority,
-                deadline_ms,
-                max_attempts,
-                summary,
-                labels,
-                keeps_inputs,
-                ..
-            } = new.options;
-            fields
-                .extend(OldTaskField::all(new.checked, keeps_inputs).map(|field| (new.id, field)));
-            inputs.extend(new.staged_input.map(|digest| (new.id, digest)));
-            let files = new.files.unwrap_or(Digest::ZERO);
-            let old = OldNewTask {
-                id: new.id,
-                tenant: new.tenant,
-                circuit: new.circuit,
-                public_inputs: new.public_inputs,
-                sealed_input: new.sealed_input,
-                fingerprint: if new.needs_program { inverted(files) } else { files },
-                idempotency_key: new.idempotency_key,
-                bypasses_cache: true,
-                summary,
-                priority,
-                deadline_ms,
-                max_attempts,
-                at: new.at,
-            };
-            (old, labels)
-        };
-        let groups = groups.into_iter().map(|group| group.into_iter().map(&mut to_old).collect());
-        Self::SubmitGroups { groups: groups.collect(), fields, inputs }
-    }
-
     /// How many tasks the command submits.
     pub(super) fn tasks(&self) -> usize {
         match self {

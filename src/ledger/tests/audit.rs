@@ -187,13 +187,6 @@ fn a_crowded_record_grows_only_to_each_tenants_minimum_and_deleted_tenants_share
 }
 
 #[test]
-fn the_last_releases_rules_get_the_bare_command() {
-    let command = quota(OPERATORS, 1);
-    let logged = LogCommand::new(by(OPERATORS, command.clone()), RulesVersion::OLDEST_SERVED);
-    assert_eq!(logged, LogCommand::Current(command));
-}
-
-#[test]
 fn a_tenants_settings_are_recorded_with_their_old_and_new_values() {
     let mut world = World::new();
     let tenant = world.add_tenant("shop", Quota::default());

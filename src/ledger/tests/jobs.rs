@@ -97,7 +97,7 @@ fn archived_tasks_are_deleted_once_and_leave_room_for_new_tasks() {
 #[test]
 fn the_rules_of_the_last_release_know_no_jobs() {
     let mut world = World::empty();
-    world.done(Command::RaiseRules { to: RulesVersion::OLDEST_SERVED });
+    world.done(Command::RaiseRules { to: RulesVersion(8) });
     let task = world.submit_to_job(DEFAULT, "7");
     assert!(world.cancel_all(&[task]).is_err() && world.delete_all(&[task]).is_err());
 }

@@ -19,6 +19,7 @@ mod jobs;
 mod key_checks;
 mod keys;
 mod leases;
+mod old_leader;
 mod pins;
 mod placement;
 mod preparations;
@@ -88,7 +89,8 @@ fn api_key(number: u64, tenant: TenantId) -> ApiKey {
 }
 
 fn as_an_old_leader(command: Command, rules: RulesVersion) -> LogCommand {
-    match LogCommand::new(command, rules) {
+    match old_leader::under_rules_8(command) {
+        logged if rules == RulesVersion(8) => logged,
         LogCommand::Old(OldCommand::SubmitGroups { mut groups, .. }) => {
             LogCommand::Old(OldCommand::SubmitTask(Box::new(groups.remove(0).remove(0).0)))
         }

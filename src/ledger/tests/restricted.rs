@@ -309,7 +309,7 @@ fn only_work_for_shared_workers_scales_them() {
 #[test]
 fn the_rules_of_the_last_release_refuse_both_restrictions() {
     let mut world = World::empty();
-    world.done(Command::RaiseRules { to: RulesVersion::OLDEST_SERVED });
+    world.done(Command::RaiseRules { to: RulesVersion(8) });
     assert!(world.apply(restricted(&world, 1, &["shop"], &[])).reply.is_err());
     let change = SettingsChange { has_dedicated_workers: Some(true), ..Default::default() };
     let change = Command::ChangeTenant { tenant: TenantId::DEFAULT, change, at: world.now };

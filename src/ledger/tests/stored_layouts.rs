@@ -37,7 +37,7 @@ fn secret_and_labelled(world: &mut World) -> NewTask {
 #[test]
 fn the_entry_that_raises_the_rules_leaves_each_task_in_one_record() {
     let mut world = World::empty();
-    world.done(Command::RaiseRules { to: RulesVersion::OLDEST_SERVED });
+    world.done(Command::RaiseRules { to: RulesVersion(8) });
     world.set_policy(|policy| policy.retention_count = 0);
     let mut disk = on_disk(&world);
     let others = disk.len();
@@ -61,17 +61,14 @@ fn the_entry_that_raises_the_rules_leaves_each_task_in_one_record() {
 }
 
 #[test]
-fn lost_inputs_are_proposed_as_the_last_release_knows_them_and_read_as_their_own_kind() {
+fn lost_inputs_in_a_log_of_rules_8_are_read_as_their_own_kind() {
     let mut world = World::empty();
-    world.done(Command::RaiseRules { to: RulesVersion::OLDEST_SERVED });
+    world.done(Command::RaiseRules { to: RulesVersion(8) });
     world.done(Command::RegisterCircuit(Box::new(circuit())));
     world.register(worker(), 1, 11, 1);
     let task = world.submit();
     let (attempt, cause) = (world.grant(task), FailureCause::inputs_lost());
     let fail = Command::FailAttempt { task, attempt, worker: worker(), cause, at: world.now };
-    let proposed = LogCommand::new(fail.clone(), world.ledger.rules());
-    assert!(matches!(proposed, LogCommand::Current(Command::FailAttempt { cause, .. })
-        if cause.kind == FailureKind::InputUnreadable));
     world.done(fail);
     let lost = FailureReason::Permanent(FailureCause::inputs_lost());
     assert!(matches!(&world.task(task).state, TaskState::Failed { reason, .. } if *reason == lost));

@@ -119,23 +119,6 @@ fn a_late_measurement_sends_an_archived_task_to_the_archive_again() {
 }
 
 #[test]
-fn under_the_rules_of_the_last_release_a_report_is_its_old_command() {
-    let mut world = World::empty();
-    world.done(Command::RaiseRules { to: RulesVersion::OLDEST_SERVED });
-    world.done(Command::RegisterCircuit(Box::new(circuit())));
-    world.register(worker(), 1, 11, 1);
-    let task = world.submit_with(|new| new.options.submitted_by = Some(CallerId::ClusterToken));
-    let attempt = world.grant(task);
-    let complete = world.complete_command(task, attempt, 1);
-    let measured = complete.clone().with_effort(Some(effort(7)));
-    let proposed = LogCommand::new(measured.clone(), world.ledger.rules());
-    assert_eq!(proposed, LogCommand::Current(complete));
-    world.done(measured);
-    assert_eq!(rows(&world, TenantId::DEFAULT), []);
-    assert_eq!(world.restored().as_ref(), Ok(&world.ledger));
-}
-
-#[test]
 fn only_days_with_usage_make_older_ones_go() {
     let mut world = World::new();
     for _ in 0..USAGE_DAYS_MAX - 1 {

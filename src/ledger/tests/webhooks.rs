@@ -297,7 +297,7 @@ fn a_filter_selects_by_circuit_and_label_and_goes_with_its_webhook() {
     assert_eq!(world.ledger.record(&filter), None);
 
     let mut old = World::empty();
-    old.done(Command::RaiseRules { to: RulesVersion::OLDEST_SERVED });
+    old.done(Command::RaiseRules { to: RulesVersion(8) });
     let add = WebhookCommand::AddFiltered(webhook(1), jobs::job("7"));
     assert!(old.apply(command(add)).reply.is_err());
 }

@@ -41,7 +41,7 @@ fn verifying_key(client: &Client, circuit: &str) -> anyhow::Result<VerifyingKey>
     loop {
         match client.get(&path, Duration::ZERO) {
             Ok(answer) => {
-                return Ok(VerifyingKey::from_bytes(&hex::decode(text(
+                return Ok(VerifyingKey::from_bellman(&hex::decode(text(
                     &answer,
                     "verifying_key",
                 )?)?)?);

@@ -3,7 +3,8 @@
 use std::io::{Read, Seek, Write};
 use std::path::Path;
 
-use rand_core::OsRng;
+use getrandom::SysRng;
+use rand_core::UnwrapErr;
 use zkpnet_circom::{Artifact, CurveMismatch, Zkey};
 
 use zkpnet_groth16::circom::{self, GenerateError, Verifier};
@@ -22,7 +23,7 @@ pub fn make_key(
     stop: &Stop,
 ) -> Result<(), FileRefused> {
     let r1cs = read_constraints(constraints)?;
-    let made = circom::generate(&r1cs, file, &mut OsRng, progress, stop);
+    let made = circom::generate(&r1cs, file, &mut UnwrapErr(SysRng), progress, stop);
     made.map_err(|error: GenerateError| FileRefused::new("zkey", error))
 }
 

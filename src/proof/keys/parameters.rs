@@ -2,9 +2,9 @@
 //! trusted.
 
 use super::PointChecks;
-use bellman::groth16::Parameters;
+use bellman_groth16::Parameters;
 use blstrs::{Bls12, G1Affine, G2Affine};
-use group::prime::PrimeCurveAffine as _;
+use group::CurveAffine as _;
 use pairing::Engine as _;
 use std::io::{self, Cursor, Read, Seek, SeekFrom};
 use zkpnet_builtin::constraints::Shape;
@@ -232,7 +232,7 @@ mod tests {
             // What an import does next.
             let mut key = Vec::new();
             parameters.vk.write(&mut key).unwrap();
-            let is_safe = VerifyingKey::from_bytes(&key).is_ok()
+            let is_safe = VerifyingKey::from_bellman(&key).is_ok()
                 && circom::Verifier::from_bytes(zkpnet_circom::Curve::Bls12_381, &key).is_ok();
             let prover = Prover::new(Root, &parameters);
             prop_assert!(file != *KEY || (is_safe && prover.is_ok()));

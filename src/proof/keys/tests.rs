@@ -1,12 +1,13 @@
 //! A damaged key gives no proof. The store has the tests of keys' files.
 
 use super::*;
-use crate::{MerkleWitness, catalog};
+use crate::loaded::AttemptError;
+use crate::{Bytes32, CircuitInput, MerkleWitness, catalog};
 use group::Curve;
-use group::prime::PrimeCurveAffine;
+use group::CurveAffine;
 use rand_chacha::ChaCha20Rng;
 use rand_core::SeedableRng;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 /// One key for all tests, because generating it takes longer than most of them.
 pub(crate) fn shared_key() -> &'static ProvingKey {
@@ -24,14 +25,11 @@ fn altered(change: impl FnOnce(&mut Parameters<Bls12>)) -> ProvingKey {
 
 #[test]
 fn a_proof_that_came_out_false_is_never_given_out() {
-    fn alter<P: PrimeCurveAffine<Curve: Curve<AffineRepr = P>>>(
-        points: &mut Arc<Vec<P>>,
-        place: usize,
-    ) {
+    fn alter<P: CurveAffine<Curve: Curve<Affine = P>>>(points: &mut Arc<Vec<P>>, place: usize) {
         let point = &mut Arc::make_mut(points)[place];
         *point = (point.to_curve() + P::generator()).to_affine();
     }
-    fn alter_last<P: PrimeCurveAffine<Curve: Curve<AffineRepr = P>>>(points: &mut Arc<Vec<P>>) {
+    fn alter_last<P: CurveAffine<Curve: Curve<Affine = P>>>(points: &mut Arc<Vec<P>>) {
         let last = points.len() - 1;
         alter(points, last);
     }
@@ -48,6 +46,6 @@ fn a_proof_that_came_out_false_is_never_given_out() {
     for (name, change) in changes {
         let key = altered(change);
         assert_eq!(key.verifying_key().digest(), shared_key().verifying_key().digest());
-        assert!(matches!(key.prove(&input), Err(ProveError::WrongProof)), "{name}");
+        assert!(matches!(key.prove(&input), Err(AttemptError::WrongProof)), "{name}");
     }
 }

@@ -218,11 +218,10 @@ impl ElectionTimer {
 /// A random pause between an eighth and half of the shortest election timeout. Most elections are
 /// over within the eighth.
 fn hold(election_timeout_min: Duration) -> Duration {
-    use rand_core::RngCore as _;
     let mut bytes = [0; 4];
     // Without random numbers two candidates may collide. Then the one with the higher node id is
     // elected.
-    let _ = rand_core::OsRng.try_fill_bytes(&mut bytes);
+    let _ = getrandom::fill(&mut bytes);
     let share = f64::from(u32::from_le_bytes(bytes)) / f64::from(u32::MAX);
     election_timeout_min.mul_f64(0.125 + 0.375 * share)
 }

@@ -5,7 +5,7 @@ use crate::transport::{PeerReply, PeerRequest, Secret, TransportError};
 use crate::types::{AdminError, Member, NodeId};
 use std::sync::Arc;
 use std::time::Instant;
-use zkpnet_ledger::{Ledger, Term};
+use zkpnet_ledger::Term;
 
 /// Holds the secrets that a successor needs. Its methods run on Raft's thread, so they must only
 /// use memory.
@@ -34,7 +34,7 @@ impl Elections {
     ) -> Result<(), AdminError> {
         let engine = &*self.engine;
         let holder = self.secret_holder.lock().clone();
-        let Some(holder) = holder.filter(|_| engine.stores.ledger.with(Ledger::is_upgraded)) else {
+        let Some(holder) = holder else {
             return Ok(());
         };
         for part in holder.parts() {

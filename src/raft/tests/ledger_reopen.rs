@@ -12,7 +12,6 @@ use openraft::RaftSnapshotBuilder as _;
 use openraft::storage::{RaftLogStorage as _, RaftStateMachine as _};
 use std::io::SeekFrom;
 use tokio::io::AsyncSeekExt as _;
-use zkpnet_ledger::stored::LogCommand;
 use zkpnet_ledger::{BodyKey, Command, RulesVersion};
 
 #[tokio::test]
@@ -46,7 +45,7 @@ async fn after_a_crash_the_log_restores_what_the_ledgers_file_lacks() {
 #[tokio::test]
 async fn a_crash_during_the_conversion_of_the_records_leaves_all_old_or_all_new() {
     let entry = |index, commands: Vec<Command>| {
-        let logged = commands.into_iter().map(|command| LogCommand::new(command, RulesVersion(8)));
+        let logged = commands.into_iter().map(super::old_leader::under_rules_8);
         let payload = openraft::EntryPayload::Normal(Batch::new(logged.collect()));
         Entry { log_id: log_id(1, index), payload }
     };

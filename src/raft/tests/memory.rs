@@ -5,7 +5,6 @@ use crate::state_machine::StateMachine;
 use crate::types::{Batch, Entry};
 use openraft::{EntryPayload, RaftSnapshotBuilder as _};
 use std::path::Path;
-use zkpnet_ledger::stored::LogCommand;
 use zkpnet_ledger::{Command, RulesVersion, TaskStatus};
 
 const TASKS: u64 = 8_000;
@@ -13,7 +12,7 @@ const TASKS: u64 = 8_000;
 const SPARE_BYTES: u64 = (1 << 20) + TASKS * 100;
 
 fn entry(index: u64, commands: impl IntoIterator<Item = Command>) -> Entry {
-    let logged = commands.into_iter().map(|command| LogCommand::new(command, RulesVersion(8)));
+    let logged = commands.into_iter().map(super::old_leader::under_rules_8);
     Entry { log_id: log_id(1, index), payload: EntryPayload::Normal(Batch::new(logged.collect())) }
 }
 

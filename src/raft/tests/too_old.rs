@@ -11,7 +11,7 @@ const LIMIT: Duration = Duration::from_secs(30);
 async fn a_member_with_rules_before_8_is_told_to_stop_all_nodes_once() {
     let (network, folder) = (InProcessNetwork::default(), tempfile::tempdir().unwrap());
     let mut nodes = Vec::new();
-    for (id, rules_max) in [(NodeId(1), RulesVersion::NEWEST), (NodeId(2), RulesVersion(7))] {
+    for (id, rules_max) in [(NodeId(1), RulesVersion::NEWEST), (NodeId(2), RulesVersion(8))] {
         let config =
             RaftConfig { rules_max, ..RaftConfig::new(id, folder.path().join(id.to_string())) };
         nodes.push(RaftService::start(config, network.transport(id)).await.unwrap().0);

@@ -128,7 +128,7 @@ pub struct PeerReport {
 }
 
 impl PeerReport {
-    pub(crate) const TOO_OLD: &str = "one of two members supports only rules before version 8. \
+    pub(crate) const TOO_OLD: &str = "one of two members supports only rules before version 9. \
         Stop all nodes once, and start them with the newer release (docs/upgrading.md)";
 
     pub(crate) fn is_too_old(&self) -> bool {

@@ -1,7 +1,7 @@
 //! Keys: what is stored is what is loaded. Damage gives an error that names the file.
 
 use crate::*;
-use bellman::groth16::Parameters;
+use bellman_groth16::Parameters;
 use blstrs::Bls12;
 use rand_chacha::ChaCha20Rng;
 use rand_core::SeedableRng;
@@ -26,9 +26,32 @@ pub(crate) fn empty() -> (TempDir, Store) {
     (folder, store)
 }
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum KeyLayout {
+    Blob,
+    Pair,
+}
+
+pub(crate) fn put(store: &Store, key: &ProvingKey, layout: KeyLayout) {
+    if layout == KeyLayout::Blob {
+        return drop(store.put_key(key).unwrap());
+    }
+    let circuit = key.circuit();
+    let verifying_key = key.verifying_key().as_bytes();
+    let constraints = circuit.shape().digest;
+    let folder = &store.keys_dir;
+    zkpnet_test_support::write_key_pair(
+        folder,
+        circuit.name,
+        constraints,
+        &bytes_of(key),
+        verifying_key,
+    );
+}
+
 pub(crate) fn filled(layout: KeyLayout) -> (TempDir, Store, Digest) {
     let (folder, store) = empty();
-    store.put_key(shared_key(), layout).unwrap();
+    put(&store, shared_key(), layout);
     (folder, store, shared_key().digest())
 }
 
@@ -79,7 +102,7 @@ fn a_stored_key_is_found_loaded_and_proves_for_the_same_verifying_key() {
         let input = CircuitInput::MerklePoseidon(witness);
         let proof = store.load_key(circuit(), &digest).unwrap().prove(&input).unwrap();
         let public_inputs = input.public_inputs().unwrap();
-        assert_eq!(shared_key().verifying_key().verify(&proof, &public_inputs), Ok(true));
+        assert_eq!(shared_key().verifying_key().verify(proof.as_bytes(), &public_inputs), Ok(true));
         let error = store.load_key(&catalog::all()[1], &digest).unwrap_err();
         assert!(matches!(error, KeyError::NotAKey { .. }), "{error}");
     }
@@ -151,7 +174,7 @@ fn a_damaged_key_is_set_aside_until_a_sound_copy_arrives_in_pieces() {
             store.receive(id, TenantId::DEFAULT, offset, total, &piece).unwrap();
         }
         store.open(id).unwrap();
-        assert_eq!(store.has(&digest), layout == KeyLayout::Blob, "it keeps its layout");
+        assert!(store.has(&digest), "a key that is received becomes a blob");
         fs::remove_file(store.content_path(id)).unwrap();
         assert_eq!(store.holding(id), Holding::Missing, "the damaged copy is gone");
     }
@@ -190,7 +213,7 @@ fn a_key_whose_halves_do_not_belong_together_is_refused_where_it_comes_from_else
         let refused = store.accept_key(&key.digest(), &bytes_of(&key)).unwrap_err().to_string();
         assert!(refused.contains(&format!("its {name} in G1 is not that in G2")), "{refused}");
         // As if the key had been put into the folder by hand.
-        store.put_key(&key, layout).unwrap();
+        put(&store, &key, layout);
         let chosen = store.chosen_key(circuit(), &key.digest());
         assert!(matches!(chosen, Err(KeyError::NotAKey { .. })));
     }
@@ -202,7 +225,7 @@ fn a_key_that_lacks_a_point_is_refused_before_a_circuit_gets_it() {
     let key = altered(|key| _ = Arc::make_mut(&mut key.a).pop());
     let uploaded = store.put(&mut &*bytes_of(&key)).unwrap();
     // As if the key had been put into the folder by hand.
-    store.put_key(&key, KeyLayout::Pair).unwrap();
+    put(&store, &key, KeyLayout::Pair);
     for digest in [uploaded, key.digest()] {
         let refused = store.chosen_key(circuit(), &digest).unwrap_err().to_string();
         assert!(refused.contains("its query a has"), "{refused}");
@@ -216,7 +239,7 @@ fn only_an_operator_makes_an_upload_a_circuits_key() {
     assert!(store.adopt_key(circuit()).unwrap().is_none());
     let key = store.chosen_key(circuit(), &uploaded).unwrap();
     assert_eq!((key.digest(), key.origin()), (shared_key().digest(), KeyOrigin::Imported));
-    store.put_key(&key, KeyLayout::Blob).unwrap();
+    put(&store, &key, KeyLayout::Blob);
     let adopted = store.adopt_key(circuit()).unwrap().unwrap();
     assert_eq!((adopted.digest(), adopted.origin()), (key.digest(), KeyOrigin::Dev));
 }
@@ -225,7 +248,7 @@ fn only_an_operator_makes_an_upload_a_circuits_key() {
 fn a_blob_that_proves_nothing_for_these_constraints_is_not_adopted() {
     let (_folder, store) = empty();
     let key = altered(|key| Arc::make_mut(&mut key.h).swap(0, 1));
-    store.put_key(&key, KeyLayout::Blob).unwrap();
+    put(&store, &key, KeyLayout::Blob);
     assert!(store.adopt_key(circuit()).unwrap().is_none());
 }
 

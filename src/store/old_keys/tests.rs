@@ -1,12 +1,20 @@
-//! Pairs and bundles are what d6365a7f reads and writes, and nothing in them is trusted.
+//! Nothing in a pair or a bundle is trusted.
 
 use super::*;
 use crate::keys::tests::*;
 use crate::{Holding, Name};
-use zkpnet_ledger::CircuitId;
 
 fn whole(mut blob: Outgoing) -> Vec<u8> {
     blob.read(0, usize::MAX).unwrap().0
+}
+
+fn bundle_of(manifest: &Manifest, key: &[u8]) -> Vec<u8> {
+    let text = serde_json::to_vec(manifest).unwrap();
+    [&(text.len() as u32).to_le_bytes(), &text[..], key].concat()
+}
+
+fn shared_bundle() -> Vec<u8> {
+    bundle_of(&Manifest::of_key(shared_key()), &bytes_of(shared_key()))
 }
 
 fn names_in(folder: &Path) -> Vec<String> {
@@ -19,7 +27,7 @@ fn names_in(folder: &Path) -> Vec<String> {
 #[test]
 fn a_pair_has_two_files_and_other_files_are_left_alone() {
     let (folder, store, digest) = filled(KeyLayout::Pair);
-    store.put_key(shared_key(), KeyLayout::Pair).unwrap();
+    put(&store, shared_key(), KeyLayout::Pair);
     assert_eq!(names_in(folder.path()), [format!("{digest}.json"), format!("{digest}.params")]);
     for name in ["README.md", "notes.json", "0123.json", &format!("{digest}.tmp-1-1")] {
         fs::write(folder.path().join(name), "anything").unwrap();
@@ -61,35 +69,16 @@ fn a_damaged_pair_is_set_aside_and_not_converted() {
 }
 
 #[test]
-fn the_ledgers_record_gives_a_blob_the_bundle_that_its_pair_had() {
-    let (_folder, store, digest) = filled(KeyLayout::Pair);
-    let (bundle, key) = (whole(store.outgoing(&digest).unwrap()), shared_key());
-    let record = Circuit {
-        id: CircuitId::new(circuit().name).unwrap(),
-        constraint_digest: Digest(circuit().shape().digest),
-        proving_key: digest,
-        verifying_key: key.verifying_key().digest(),
-        verifying_key_bytes: key.verifying_key().as_bytes().to_vec(),
-        public_inputs: 1,
-        key_origin: "dev".into(),
-    };
-    for _ in ["before the conversion", "after it"] {
-        assert!(whole(store.outgoing(&digest).unwrap().into_bundle(&record).unwrap()) == bundle);
-        store.convert_pair(record.proving_key).unwrap();
-    }
-    for sent in [bundle, bytes_of(key)] {
-        assert_eq!(digest_of_sent_key(sent.as_slice()), Ok(digest));
-    }
-}
-
-#[test]
-fn a_worker_keeps_the_key_of_a_bundle_in_its_cache() {
+fn a_pair_is_sent_as_a_bare_key_and_a_bundle_is_stored_as_a_blob() {
     let (_folder, sender, digest) = filled(KeyLayout::Pair);
-    let (folder, store) = empty();
-    let cache = store.moved_to(folder.path().join("cache"));
-    cache.limit_as_cache(0);
-    cache.accept_key(&digest, &whole(sender.outgoing(&digest).unwrap())).unwrap();
-    assert!(cache.has(&digest) && names_in(folder.path()) == ["cache"]);
+    let bare = whole(sender.outgoing(&digest).unwrap());
+    assert!(bare == bytes_of(shared_key()));
+    for sent in [bare, shared_bundle()] {
+        assert_eq!(digest_of_sent_key(sent.as_slice()), Ok(digest));
+        let (_folder, store) = empty();
+        store.accept_key(&digest, &sent).unwrap();
+        assert!(store.has(&digest) && !store.has_manifest(&digest));
+    }
 }
 
 #[test]
@@ -165,8 +154,8 @@ fn a_pair_whose_manifest_is_that_of_another_key_or_circuit_is_not_adopted() {
 
 #[test]
 fn a_bundle_that_is_not_what_was_asked_for_is_refused_and_not_stored() {
-    let (_folder, sender, digest) = filled(KeyLayout::Pair);
-    let bundle = whole(sender.outgoing(&digest).unwrap());
+    let digest = shared_key().digest();
+    let bundle = shared_bundle();
     let (folder, receiver) = empty();
     let mut changed = bundle.clone();
     *changed.last_mut().unwrap() ^= 1;
@@ -177,7 +166,7 @@ fn a_bundle_that_is_not_what_was_asked_for_is_refused_and_not_stored() {
     assert!(receiver.accept_key(&Digest::of(b"another"), &bundle).is_err());
     let key = with_point_outside_subgroup();
     let forged = Manifest { proving_key: Digest::of(&key), ..Manifest::of_key(shared_key()) };
-    let refused = receiver.accept_key(&forged.proving_key, &[forged.head().unwrap(), key].concat());
+    let refused = receiver.accept_key(&forged.proving_key, &bundle_of(&forged, &key));
     assert!(matches!(refused, Err(KeyError::NotAKey { .. })));
     assert!(names_in(folder.path()).is_empty());
 }

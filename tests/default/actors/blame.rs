@@ -9,8 +9,6 @@ use tempfile::TempDir;
 use zkpnet_actors::coordinator::circuits::{big_endian, registration};
 use zkpnet_actors::coordinator::tasks::Statement;
 use zkpnet_actors::coordinator::worker_registry::{Assignment, News, WorkerStanding};
-use zkpnet_actors::worker::prover_pool::ProofMaker;
-use zkpnet_actors::worker::prover_pool::{Groth16Prover, Prove};
 use zkpnet_ledger::{
     AttemptEnd, CircuitId, Command, Digest, FailureCause, FailureKind, FailureReason, FileRef,
     Ledger, TaskId, TaskState, TaskStatus, UserCircuit,
@@ -18,6 +16,8 @@ use zkpnet_ledger::{
 use zkpnet_proof::circom::verifier_of_key;
 use zkpnet_proof::{KeyOrigin, Stop, UserInput};
 use zkpnet_store::Store;
+use zkpnet_worker::prover_pool::ProofMaker;
+use zkpnet_worker::prover_pool::{Groth16Prover, Prove};
 
 fn age_check(file: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/circom/bn128/age_check").join(file)

@@ -3,9 +3,9 @@
 use crate::actors::support::{Gate, LONG_LEASE, Options, Rig, Worker, poll_until};
 use crate::actors::workers::Hand;
 use std::sync::Arc;
-use zkpnet_actors::worker::prover_pool::Groth16Prover;
 use zkpnet_ledger::{BlobId, Circuit, CircuitId, TaskStatus, WaitingFor};
 use zkpnet_store::Store;
+use zkpnet_worker::prover_pool::Groth16Prover;
 
 const CIRCUIT: &str = "merkle-poseidon-4";
 

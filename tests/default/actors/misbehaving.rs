@@ -13,14 +13,14 @@ use tokio::sync::mpsc;
 use zkpnet_actors::coordinator::worker_registry::{
     Idle, News, Order, WorkerError, WorkerLink, WorkerStanding,
 };
-use zkpnet_actors::worker::prover_pool::Made;
-use zkpnet_actors::worker::session::WorkerProfile;
 use zkpnet_ledger::{
     Attempt, Command, FailureCause, FailureKind, Incarnation, Rejection, TaskStatus, WorkerId,
     WorkerState,
 };
 use zkpnet_proof::ProofBytes;
 use zkpnet_raft::{InProcessNetwork, NodeId};
+use zkpnet_worker::prover_pool::Made;
+use zkpnet_worker::session::WorkerProfile;
 
 /// A prover that always fails with this kind of failure.
 fn failing(kind: FailureKind) -> Prover {

@@ -4,17 +4,17 @@ use crate::actors::provers::shared_key;
 use crate::actors::support::{
     Gate, LONG_LEASE, Options, Rig, Scripted, Worker, poll_until, quick_policy, submission,
 };
-use bellman::groth16::Parameters;
+use bellman_groth16::Parameters;
 use std::path::Path;
 use std::sync::Arc;
 use zkpnet_actors::runtime::{CpuPool, Supervisor};
-use zkpnet_actors::worker::prover_pool::{Groth16Prover, NoProof, Prove, ProverPool};
 use zkpnet_ledger::{
     AttemptEnd, CircuitId, Digest, FailureCause, FailureKind, FailureReason, Policy, Task,
     TaskState, TaskStatus,
 };
-use zkpnet_proof::{Bytes32, CircuitInput, KeyOrigin, MerkleWitness, ProveError, ProvingKey, Stop};
-use zkpnet_store::{KeyLayout, Store};
+use zkpnet_proof::{Bytes32, CircuitInput, KeyOrigin, MerkleWitness, ProvingKey, Stop};
+use zkpnet_store::Store;
+use zkpnet_worker::prover_pool::{Groth16Prover, NoProof, Prove, ProverPool};
 
 fn causes(task: &Task) -> Vec<FailureKind> {
     let ends = task.attempts.iter().filter_map(|record| record.end.as_ref());
@@ -182,9 +182,8 @@ fn store_altered_key(folder: &Path) -> Store {
     let other = parameters.h[1];
     Arc::make_mut(&mut parameters.h)[0] = other;
     let key = ProvingKey::new(shared_key().circuit(), KeyOrigin::Dev, parameters).unwrap();
-    let altered = Store::in_keys_dir(folder).unwrap();
-    altered.put_key(&key, KeyLayout::Pair).unwrap();
-    altered
+    super::provers::put_pair(folder, &key);
+    Store::in_keys_dir(folder).unwrap()
 }
 
 #[actix_rt::test]
@@ -210,7 +209,7 @@ async fn a_proof_that_came_out_false_is_never_reported() {
     // another message.
     for record in &view.task.attempts {
         let Some((_, AttemptEnd::Failed(cause))) = &record.end else { panic!("{record:?}") };
-        assert_eq!(cause.message(), ProveError::WrongProof.to_string());
+        assert_eq!(cause.message(), zkpnet_proof::loaded::AttemptError::WrongProof.to_string());
     }
     rig.stop().await;
 }

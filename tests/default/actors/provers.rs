@@ -8,11 +8,11 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Condvar, Mutex, OnceLock};
 use tempfile::TempDir;
 use zkpnet_actors::runtime::CpuPool;
-use zkpnet_actors::worker::prover_pool::{Groth16Prover, Made, ProofMaker, Prove};
 use zkpnet_builtin::catalog;
 use zkpnet_ledger::{CircuitId, Digest, FailureCause};
 use zkpnet_proof::{Bytes32, ProvingKey};
-use zkpnet_store::{KeyLayout, Store};
+use zkpnet_store::Store;
+use zkpnet_worker::prover_pool::{Groth16Prover, Made, ProofMaker, Prove};
 
 pub(crate) type Prover = Arc<dyn ProofMaker>;
 
@@ -21,13 +21,12 @@ pub(crate) fn shared_keys() -> &'static Path {
     static KEYS: OnceLock<(TempDir, PathBuf)> = OnceLock::new();
     let (_, path) = KEYS.get_or_init(|| {
         let folder = tempfile::tempdir().unwrap();
-        let store = Store::in_keys_dir(folder.path()).unwrap();
         let key = ProvingKey::generate(
             catalog::find("merkle-poseidon-4").unwrap(),
-            &mut rand_core::OsRng,
+            &mut rand_core::UnwrapErr(getrandom::SysRng),
         )
         .unwrap();
-        store.put_key(&key, KeyLayout::Pair).unwrap();
+        put_pair(folder.path(), &key);
         let path = folder.path().to_owned();
         (folder, path)
     });
@@ -173,4 +172,19 @@ impl Drop for Gate {
     fn drop(&mut self) {
         self.open();
     }
+}
+
+/// Puts a key into a folder as an operator would, and returns its digest.
+pub(crate) fn put_pair(folder: &std::path::Path, key: &ProvingKey) -> String {
+    let mut bytes = Vec::new();
+    key.write(&mut bytes).unwrap();
+    let circuit = key.circuit();
+    let verifying_key = key.verifying_key().as_bytes();
+    zkpnet_test_support::write_key_pair(
+        folder,
+        circuit.name,
+        circuit.shape().digest,
+        &bytes,
+        verifying_key,
+    )
 }

@@ -9,12 +9,12 @@ use std::path::Path;
 use zkpnet_actors::coordinator::resealer;
 use zkpnet_actors::coordinator::tasks::Statement;
 use zkpnet_actors::coordinator::worker_registry::{Assignment, Order};
-use zkpnet_actors::worker::prover_pool::Prove;
 use zkpnet_ledger::{AttemptEnd, BodyKey, TaskStatus};
 use zkpnet_proof::{Bytes32, CircuitInput, Stop};
 use zkpnet_sealing::DataKey;
 use zkpnet_test_support::occurs_in;
 use zkpnet_test_support::system::read_locked;
+use zkpnet_worker::prover_pool::Prove;
 
 /// The last 16 bytes of the secret: as they are, reversed, and in hexadecimal.
 fn forms(number: u64) -> Vec<Vec<u8>> {

@@ -11,12 +11,12 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 use zkpnet_actors::coordinator::tasks::Cancel;
 use zkpnet_actors::runtime::CpuPool;
-use zkpnet_actors::worker::prover_pool::{Made, ProofMaker, Prove, ProverPool};
-use zkpnet_actors::worker::session::Session;
 use zkpnet_ledger::{
     AttemptEnd, BlobCommand, CircuitId, Command, FailureCause, FailureKind, Incarnation, Ledger,
     Policy, RulesVersion, TaskStatus, TenantId, WorkerId, WorkerState,
 };
+use zkpnet_worker::prover_pool::{Made, ProofMaker, Prove, ProverPool};
+use zkpnet_worker::session::Session;
 
 fn state_of(ledger: &Ledger, worker: &str) -> Option<(WorkerState, Incarnation)> {
     ledger.worker(&WorkerId::new(worker).unwrap()).map(|worker| (worker.state, worker.incarnation))

@@ -27,8 +27,6 @@ use zkpnet_actors::coordinator::worker_registry::{
     LeaseTimes, WorkerRegistry, WorkerRegistryHandle,
 };
 use zkpnet_actors::runtime::{CpuPool, GivenUp, Supervisor, SupervisorHandle};
-use zkpnet_actors::worker::prover_pool::ProverPool;
-use zkpnet_actors::worker::session::{Session, SessionHandle, WorkerProfile};
 use zkpnet_builtin::catalog;
 use zkpnet_ledger::{
     CircuitId, Counters, Ledger, Policy, RulesVersion, TaskId, TaskOptions, TenantId, WorkerId,
@@ -37,6 +35,8 @@ use zkpnet_proof::Bytes32;
 use zkpnet_raft::{InProcessNetwork, Member, NodeId, RaftConfig, RaftService};
 use zkpnet_sealing::DataKey;
 use zkpnet_store::Store;
+use zkpnet_worker::prover_pool::ProverPool;
+use zkpnet_worker::session::{Session, SessionHandle, WorkerProfile};
 
 /// The longest wait of any test. A test that reaches it has failed.
 pub(crate) const LIMIT: Duration = Duration::from_secs(30);

@@ -5,7 +5,8 @@ use crate::actors::support::{
     LIMIT, LONG_LEASE, Rig, Worker, real_prover, submission, waiting_for,
 };
 use crate::actors::workers::{Hand, lease_of, proof_of};
-use rand_core::{OsRng, RngCore};
+use getrandom::SysRng;
+use rand_core::{Rng, UnwrapErr};
 use std::time::Duration;
 use zkpnet_actors::coordinator::raft_node::Consistency;
 use zkpnet_actors::coordinator::tasks::{Cancel, ListTasks, Statement, Submit, TaskError};
@@ -147,7 +148,7 @@ async fn a_client_that_hangs_up_leaves_a_whole_task_or_none() {
     }
     let mut acknowledged = 0;
     for _ in 0..12 {
-        let moment = Duration::from_micros(OsRng.next_u64() % 4_000);
+        let moment = Duration::from_micros(UnwrapErr(SysRng).next_u64() % 4_000);
         acknowledged += usize::from(
             tokio::time::timeout(moment, rig.tasks.submit(submission(1))).await.is_ok(),
         );

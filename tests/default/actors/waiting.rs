@@ -10,11 +10,11 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use zkpnet_actors::coordinator::tasks::Submit;
 use zkpnet_actors::coordinator::worker_registry::WorkerStanding;
-use zkpnet_actors::worker::prover_pool::{Made, ProofMaker, Prove};
-use zkpnet_actors::worker::session::WorkerProfile;
 use zkpnet_ledger::{
     CircuitId, Command, FailureCause, Ledger, Quota, Reply, TaskStatus, TenantId, TenantName,
 };
+use zkpnet_worker::prover_pool::{Made, ProofMaker, Prove};
+use zkpnet_worker::session::WorkerProfile;
 
 #[actix_rt::test]
 async fn a_task_that_waits_in_a_worker_for_longer_than_an_attempt_may_take_loses_nothing() {

@@ -12,8 +12,8 @@ use zkpnet_actors::coordinator::worker_registry::{
 };
 use zkpnet_actors::coordinator::worker_registry::{IdleTimes, Notice};
 use zkpnet_actors::runtime::AskError;
-use zkpnet_actors::worker::prover_pool::{Made, Prove};
 use zkpnet_ledger::{Attempt, CircuitId, Incarnation, TaskId, WorkerId};
+use zkpnet_worker::prover_pool::{Made, Prove};
 
 /// A link to a worker that knows whether the receiver still exists.
 struct Line(mpsc::UnboundedSender<Order>);

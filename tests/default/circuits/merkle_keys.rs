@@ -1,10 +1,8 @@
-//! The keys of the Merkle circuits are blobs. Operators and the last release have them as pairs of
-//! files.
+//! The keys of the Merkle circuits are blobs. Operators have them as pairs of files.
 
 use super::upgrade::{released, wait_until_healthy};
 use super::*;
 use zkpnet_proof::{ProvingKey, catalog};
-use zkpnet_store::{KeyLayout, Store};
 use zkpnet_test_support::BUILT_IN_DEV_KEYS;
 
 const CIRCUIT: &str = "merkle-poseidon-4";
@@ -46,9 +44,12 @@ fn replace_key(lab: &Lab, leader: &Place, options: &[&str]) -> String {
 }
 
 fn put_pair(place: &Place) -> String {
-    let key = ProvingKey::generate(catalog::find(CIRCUIT).unwrap(), &mut rand_core::OsRng).unwrap();
-    let store = Store::in_keys_dir(place.data.join("keys")).unwrap();
-    store.put_key(&key, KeyLayout::Pair).unwrap().digest().to_string()
+    let key = ProvingKey::generate(
+        catalog::find(CIRCUIT).unwrap(),
+        &mut rand_core::UnwrapErr(getrandom::SysRng),
+    )
+    .unwrap();
+    crate::actors::provers::put_pair(&place.data.join("keys"), &key)
 }
 
 #[test]
@@ -102,7 +103,7 @@ fn an_operator_installs_the_first_key_on_a_cluster_that_makes_none() {
 
 #[test]
 #[ignore = "needs ZKPNET_RELEASED"]
-fn with_release_keys_pass_between_both_releases_and_become_blobs_after_the_upgrade() {
+fn with_release_keys_pass_between_both_releases() {
     let lab = Lab::new();
     let places = lab.places(3, "coordinator");
     let found = |place| lab.coordinator_of(released(), place, &Entrance::Founds(&places), &[]);
@@ -128,22 +129,22 @@ fn with_release_keys_pass_between_both_releases_and_become_blobs_after_the_upgra
     lead(1);
     let worker = lab.worker(&places);
     let (_, first) = prove_one(&places, 1);
-    until_all_have(&places, &first, [true, false]);
+    until_all_have(&places, &first, [false, true]);
     worker.stop();
 
     // Our coordinator makes a key, sends it to the release, and still has it after going back.
     let second = replace_key(&lab, lead(0), &[]);
-    until_all_have(&places, &second, [true, false]);
+    until_all_have(&places, &second, [false, true]);
     let (worker, _) = lab.worker_of(released(), "old-worker", &places, &[]);
     prove_one(&places, 2);
     let backup = lab.path("cluster.zkpbak");
     said_with(0, &lab.backup(&places[0], &backup));
     succeeded(released().args(["cluster", "backup", "verify"]).arg(&backup));
     restart(0, released());
-    assert_eq!(layouts(&places[0], &second), [true, false]);
+    assert_eq!(layouts(&places[0], &second), [false, true]);
 
     (0..3).for_each(|number| restart(number, zkpnet()));
-    until_all_have(&places, &second, [true, true]);
+    until_all_have(&places, &second, [false, true]);
     let third = replace_key(&lab, lead(0), &[]);
     until_all_have(&places, &third, [false, true]);
     assert_eq!(prove_one(&places, 3).1, third, "the old worker has fetched it");

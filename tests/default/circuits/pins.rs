@@ -80,16 +80,3 @@ fn replace_key_fails_a_pinned_task_and_its_retry_keeps_the_pin() {
     assert_eq!(ended(client, &pinned)["error_code"], "key_withdrawn");
     says(client, 1, &format!("task retry {pinned}"), &["key_mismatch", &new]);
 }
-
-#[test]
-fn no_pin_is_ignored_before_the_rules_are_raised() {
-    let folder = tempfile::tempdir().unwrap();
-    let node = DevNode::start(folder.path(), &[("ZKPNET_RAFT__LEDGER_RULES_MAX", "8")]);
-    let client = &node.client;
-    succeeded(&mut add(client, "age", "bn128", Some(&age_check("bn128", "circuit.zkey"))));
-    let inputs = read_json(&age_check("bn128", "input.json"));
-    let body = json!({"inputs": inputs, "verifying_key": key_of(client, "age")});
-    let refused = client.post("/api/v1/circuits/age/prove", &[], &body).unwrap();
-    assert!(refused.status == 503 && refused.text.contains("not all coordinators"), "{refused:?}");
-    assert_eq!(client.get("/api/v1/tasks").unwrap().body["tasks"], json!([]));
-}

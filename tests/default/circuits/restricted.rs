@@ -117,20 +117,3 @@ fn a_dedicated_tenants_work_reaches_only_the_workers_that_name_it() {
     assert_eq!(operator.get("workers").body["workers"][1]["restricted_to"], restriction);
     assert!(!bank.get("workers").text.contains("shop"));
 }
-
-#[test]
-#[ignore = "is slow"]
-fn a_cluster_that_is_not_upgraded_refuses_restricted_workers_and_the_settings() {
-    let lab = Lab::new();
-    let places = lab.places(1, "coordinator");
-    let settings = [("ZKPNET_RAFT__LEDGER_RULES_MAX", "8".to_owned())];
-    let (_coordinator, operator) = coordinator(&lab, &places, &settings);
-    let (_worker, pages) = lab.worker_with("w", &places, &[("ZKPNET_WORKER__TENANTS", "a".into())]);
-    let wanted = json!({"name": "a", "dedicated_workers": true});
-    assert_eq!(operator.send_once("POST", "tenants", &wanted).status, 503);
-    poll_until("the worker to say why it is refused", || {
-        pages.get("/health").ok()?.text.contains("restricts workers").then_some(())
-    });
-    assert_eq!(operator.get("workers").body["workers"], json!([]));
-    assert_eq!(operator.get("tenants").body["tenants"].as_array().unwrap().len(), 1);
-}

@@ -225,7 +225,7 @@ fn with_release_a_cluster_with_queued_large_inputs_upgrades_one_member_at_a_time
     let (_gateway, client) = lab.gateway(&places, &[]);
     poll_until("the gateway", || client.get("/readyz").ok().filter(|it| it.status == 200));
     let request = wide_circuit(&lab.path("wide.r1cs"));
-    let mut add = command(&client, &["circuit", "add", "--name", "wide"]);
+    let mut add = command(&client, &["circuit", "add", "--name", "wide", "--dev-key"]);
     succeeded(add.arg(lab.path("wide.r1cs")).arg("--token-file").arg(lab.path("token")));
     let mut tasks = Vec::new();
     let mut submit_two = || {
@@ -247,7 +247,6 @@ fn with_release_a_cluster_with_queued_large_inputs_upgrades_one_member_at_a_time
     let count = 2 + tasks.len();
     let all_have = |count: usize| places.iter().all(|it| names(&it.data).len() == count);
     poll_until("every member to have every file", || all_have(count).then_some(()));
-    // Only the new rules count inputs that are in files.
     poll_until("the inputs to be noted", || {
         let usage = places.iter().find_map(|it| it.client().get("/api/v1/usage").ok())?;
         let bytes = usage.body["stored_bytes"].as_u64()?;

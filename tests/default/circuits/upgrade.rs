@@ -23,8 +23,7 @@ fn submit(client: &Client, number: usize) -> String {
     poll_until("an acknowledgement", || {
         let path = "/api/v1/circuits/age/prove";
         let response = client.post(path, &[("idempotency-key", &key)], &body).ok()?;
-        // The inputs of a task from before the new rules cannot be compared.
-        let names_task = response.status == 202 || response.text.contains("cannot be compared");
+        let names_task = response.status == 202;
         assert!(names_task || response.status == 503, "{}", response.text);
         names_task.then(|| response.body["task_id"].as_str().unwrap().to_owned())
     })
@@ -32,7 +31,7 @@ fn submit(client: &Client, number: usize) -> String {
 
 #[test]
 #[ignore = "needs ZKPNET_RELEASED"]
-fn with_release_an_upgrade_under_load_loses_no_task_and_brings_the_choice_of_checks() {
+fn with_release_an_upgrade_under_load_loses_no_task() {
     let lab = Lab::new();
     let (places, token) = (lab.places(3, "coordinator"), lab.path("token"));
     let start = |place| lab.coordinator_of(released(), place, &Entrance::Founds(&places), &[]);
@@ -70,10 +69,14 @@ fn with_release_an_upgrade_under_load_loses_no_task_and_brings_the_choice_of_che
             wait_until_healthy(place);
         }
         let arguments = ["circuit", "add", "--name", "age", "--check-inputs", "worker"];
-        poll_until("the new rules", || {
+        poll_until("the new choice", || {
             let output =
                 command(&client, &arguments).arg("--token-file").arg(&token).bounded_output();
             output.unwrap().status.success().then_some(())
+        });
+        poll_until("the new rules", || {
+            let status = succeeded(&mut command(&client, &["cluster", "status"]));
+            status.contains("rules 10").then_some(())
         });
         let by_old_worker = see_progress();
         assert_eq!(by_old_worker["outputs_checked"], false, "{by_old_worker}");
@@ -99,7 +102,7 @@ fn with_release_an_upgrade_under_load_loses_no_task_and_brings_the_choice_of_che
 fn with_release_a_cluster_goes_back_with_all_its_tasks_until_the_rules_are_raised() {
     let lab = Lab::new();
     let (places, token) = (lab.places(3, "coordinator"), lab.path("token"));
-    let held = [("ZKPNET_RAFT__LEDGER_RULES_MAX", "8".to_owned())];
+    let held = [("ZKPNET_RAFT__LEDGER_RULES_MAX", "9".to_owned())];
     let start = |place| lab.coordinator_with(place, &Entrance::Founds(&places), &held);
     let new: Vec<Process> = places.iter().map(start).collect();
     wait_until_healthy(&places[0]);

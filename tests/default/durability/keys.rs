@@ -7,7 +7,8 @@ use crate::durability::support::{
     Client, DevNode, Process, Response, occurs_in, poll_every, poll_until, said, zkpnet,
 };
 use crate::durability::webhooks::Receiver;
-use rand_core::{OsRng, RngCore as _};
+use getrandom::SysRng;
+use rand_core::{Rng as _, UnwrapErr};
 use serde_json::{Value, json};
 use std::path::Path;
 use std::time::Duration;
@@ -119,7 +120,7 @@ fn every_member_and_the_gateway_know_at_once_that_a_key_was_made_or_revoked() {
 /// 32 random bytes in hexadecimal, which are below the modulus of every curve.
 fn secret() -> String {
     let mut bytes = [0; 32];
-    OsRng.fill_bytes(&mut bytes);
+    UnwrapErr(SysRng).fill_bytes(&mut bytes);
     bytes[0] = 1;
     hex::encode(bytes)
 }

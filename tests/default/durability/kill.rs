@@ -2,7 +2,7 @@
 
 use crate::durability::support::lab::proved;
 use crate::durability::support::{Client, DevNode, metric, poll_until, usual_or_long, zkpnet};
-use rand_core::{RngCore as _, SeedableRng as _};
+use rand_core::{Rng as _, SeedableRng as _};
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -62,7 +62,8 @@ fn submit_all(
 #[ignore = "is slow"]
 fn kill_9_during_200_submissions_loses_no_acknowledged_task_and_completes_each_once() {
     let number = |name| std::env::var(name).ok().map(|text| text.parse::<u64>().unwrap());
-    let seed = number("ZKPNET_TEST_SEED").unwrap_or_else(|| rand_core::OsRng.next_u64());
+    let seed = number("ZKPNET_TEST_SEED")
+        .unwrap_or_else(|| rand_core::UnwrapErr(getrandom::SysRng).next_u64());
     let rounds = number("ZKPNET_TEST_ROUNDS").unwrap_or(ROUNDS);
     println!("replay the moments of killing with ZKPNET_TEST_SEED={seed}");
     let mut rng = rand_chacha::ChaCha8Rng::seed_from_u64(seed);

@@ -4,7 +4,8 @@
 use crate::durability::support::lab::{Entrance, Lab};
 use crate::durability::support::system::{page_bytes, read_at};
 use crate::durability::support::{Client, DevNode, places_of, poll_every, poll_until};
-use rand_core::{OsRng, RngCore as _};
+use getrandom::SysRng;
+use rand_core::{Rng as _, UnwrapErr};
 use serde_json::json;
 use std::fs::{self, File};
 use std::ops::Range;
@@ -44,7 +45,7 @@ fn used_pages(pid: u32, line: &str) -> Vec<Range<u64>> {
 impl Leaf {
     fn new() -> Self {
         let mut raw = [0; 32];
-        OsRng.fill_bytes(&mut raw);
+        UnwrapErr(SysRng).fill_bytes(&mut raw);
         let hex = hex::encode(raw);
         let reversed: Vec<u8> = raw.iter().rev().copied().collect();
         // The search uses halves. A half is enough to find the leaf, and the circuit works with

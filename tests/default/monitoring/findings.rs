@@ -220,10 +220,11 @@ fn results_that_leave_no_room_for_tasks_are_reported() {
 
 #[test]
 fn disks_that_take_no_tasks_are_reported() {
-    let monitored = MonitoredNode::start(&[("ZKPNET_STORAGE__FREE_BYTES_MIN", "1TiB".into())]);
-    if monitored.client().get("/health").unwrap().body["storage"].is_null() {
+    let (free, _) = zkpnet_system::free_and_total_bytes(&std::env::temp_dir()).unwrap();
+    if free >= 1 << 40 {
         return eprintln!("skipped: more than the largest storage.free_bytes_min is free");
     }
+    let monitored = MonitoredNode::start(&[("ZKPNET_STORAGE__FREE_BYTES_MIN", "1TiB".into())]);
     let tree = json!({"leaves": ["0x1"], "leaf_index": 0});
     let refused = monitored.gateway.post("/api/v1/tasks/merkle", &[], &tree).unwrap();
     assert_eq!(refused.problem_code(), "storage_low");

@@ -30,8 +30,9 @@ fn settings(directory: &Path, erase_every: Duration) -> RaftConfig {
 
 /// Not a test of its own: the tests below start this process and kill it.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "is started by other tests"]
 async fn child_process() {
-    let Ok(directory) = std::env::var(DIRECTORY) else { return };
+    let directory = std::env::var(DIRECTORY).expect("only another test starts this one");
     let first: u64 = std::env::var(FIRST).unwrap().parse().unwrap();
     let settings = settings(&PathBuf::from(directory), Duration::from_millis(60));
     let (raft, _events) = start_single(settings).await;
@@ -79,8 +80,8 @@ fn child(program: &mut Command, directory: &Path, first: u64) -> Child {
         .unwrap()
 }
 
-const CHILD_ARGUMENTS: [&str; 4] =
-    ["raft::kill::child_process", "--exact", "--nocapture", "--test-threads=1"];
+const CHILD_ARGUMENTS: [&str; 5] =
+    ["raft::kill::child_process", "--exact", "--ignored", "--nocapture", "--test-threads=1"];
 
 /// Reads the child's output until it ends, and kills it once `until` returns true. Returns the
 /// acknowledged numbers, the highest log index, and the last line.

@@ -6,7 +6,7 @@ use crate::raft::support::{PATIENCE, poll_until, register};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use zkpnet_base::tls::{CertRole, DevelopmentCertificates};
-use zkpnet_ledger::{Ledger, Term};
+use zkpnet_ledger::Term;
 use zkpnet_raft::{
     AdminError, Member, NodeId, PeerReply, PeerRequest, PeerTransport as _, Secret, SecretHolder,
     TcpTransport, TransportError,
@@ -42,9 +42,7 @@ async fn only_the_successor_gets_them_and_a_leader_stays_until_it_has() {
     }
     commit(&nodes, register()).await;
     let leader = poll_until("a leader under the newest rules", || {
-        nodes.iter().position(|node| {
-            node.raft.status().is_leading() && node.raft.with_ledger(Ledger::is_upgraded)
-        })
+        nodes.iter().position(|node| node.raft.status().is_leading())
     })
     .await;
     let next = (leader + 1) % 3;

@@ -5,7 +5,7 @@
 
 use crate::raft::support::{config, has_task, records, register, submit};
 use rand_chacha::ChaCha8Rng;
-use rand_core::{RngCore as _, SeedableRng as _};
+use rand_core::{Rng as _, SeedableRng as _};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
@@ -357,8 +357,10 @@ fn while_a_majority_is_connected_there_is_a_leader_whatever_the_membership_was()
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         while begun.fetch_add(1, Ordering::SeqCst) < walks {
             runtime.block_on(async {
-                let mut walk =
-                    Walk::begin(given.unwrap_or_else(|| rand_core::OsRng.next_u64())).await;
+                let mut walk = Walk::begin(
+                    given.unwrap_or_else(|| rand_core::UnwrapErr(getrandom::SysRng).next_u64()),
+                )
+                .await;
                 for _ in 0..STEPS {
                     walk.step().await;
                 }

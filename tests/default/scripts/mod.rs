@@ -9,7 +9,8 @@
 mod benchmark;
 mod release;
 
-use rand_core::{OsRng, RngCore};
+use getrandom::SysRng;
+use rand_core::{Rng, UnwrapErr};
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -376,7 +377,7 @@ fn merkle_program(file: &str, number_suffix: &str, trees: &[Vec<Bytes32>]) -> St
 fn the_programs_in_the_documents_compute_the_same_merkle_roots_as_the_service() {
     let leaf = || {
         let mut bytes = [0; 32];
-        OsRng.fill_bytes(&mut bytes);
+        UnwrapErr(SysRng).fill_bytes(&mut bytes);
         Bytes32::new(bytes)
     };
     let trees: Vec<Vec<Bytes32>> =

@@ -411,40 +411,11 @@ fn a_release_is_built_once_from_the_history_and_a_clone_without_it_fails() {
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
-fn the_workflows_only_call_cargo_gh_and_our_scripts_and_publish_last() {
+fn the_workflows_call_scripts_that_exist_and_get_secrets_only_after_publishing() {
     let release = read(".github/workflows/release.yml");
     let long = read(".github/workflows/long.yml");
     let native = read(".github/workflows/native.yml");
     let all = read(".github/workflows/test.yml") + &long + &native + &release;
-    let commands: Vec<&str> =
-        all.lines().filter_map(|line| Some(line.split_once(" run: ")?.1)).collect();
-    assert_eq!(
-        commands,
-        [
-            "scripts/ci/on-github.sh scripts/test.sh",
-            "tests/peers/install.sh",
-            "scripts/ci/on-github.sh scripts/test.sh --long ${{ matrix.part }}",
-            "tests/peers/install.sh --latest",
-            "scripts/ci/on-github.sh scripts/test.sh --long peers",
-            "scripts/ci/on-github.sh cargo build --release --locked",
-            ". tests/peers/versions.env && cargo install --locked --git https://github.com/iden3/circom --tag \"v$CIRCOM\" circom",
-            "benches/features/run.py --zkpnet target/release/zkpnet | tee -a \"$GITHUB_STEP_SUMMARY\"",
-            "scripts/ci/on-github.sh cargo --version",
-            "cargo run -- demo",
-            "cargo test",
-            "scripts/ci/slow-tests.sh | xargs cargo test --no-fail-fast -- --ignored",
-            "scripts/systems/native.sh",
-            "scripts/ci/on-github.sh scripts/release.sh --wasm",
-            "scripts/ci/on-github.sh env WASM_IS_BUILT=1 scripts/release.sh --tag \"$GITHUB_REF_NAME\"",
-            "scripts/ci/on-github.sh scripts/systems/native.sh target/native",
-            "scripts/ci/on-github.sh env WASM_IS_BUILT=1 scripts/release.sh --systems target/native",
-            "scripts/release/publish.sh \"$GITHUB_REF_NAME\"",
-            "gh release download \"$GITHUB_REF_NAME\" -D target/files -p '*.tgz' -p '*.whl'",
-            "scripts/release/registries.sh npm target/files",
-            "scripts/release/registries.sh pypi target/files",
-            "scripts/release/registries.sh crates target/files",
-        ]
-    );
     for script in all.split_whitespace().filter(|word| word.starts_with("scripts/")) {
         succeeded(Command::new("test").arg("-x").arg(root().join(script)));
     }

@@ -11,16 +11,16 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use zkpnet_actors::runtime::{CpuPool, Supervisor};
-use zkpnet_actors::worker::prover_pool::ProofMaker;
-use zkpnet_actors::worker::prover_pool::{FetchError, Groth16Prover, KeySource, Prove, ProverPool};
 use zkpnet_builtin::catalog;
 use zkpnet_ledger::{BlobId, CircuitId, Digest, FailureKind, TaskId, TenantId};
 use zkpnet_proof::{CircuitInput, Stop, UserInput};
 use zkpnet_rpc::{ClientOptions, RemoteCoordinator};
 use zkpnet_sealing::InputFile;
+use zkpnet_store::Store;
 use zkpnet_store::sha256;
-use zkpnet_store::{KeyLayout, Store};
 use zkpnet_test_support::metric;
+use zkpnet_worker::prover_pool::ProofMaker;
+use zkpnet_worker::prover_pool::{FetchError, Groth16Prover, KeySource, Prove, ProverPool};
 
 const CURVES: [&str; 2] = ["bn128", "bls12381"];
 
@@ -60,7 +60,7 @@ fn request(curve: &str) -> Prove {
 /// A store with the Merkle key and `age_check` on both curves.
 fn full_store(folder: &Path) -> Store {
     let store = Store::in_keys_dir(folder).unwrap();
-    store.put_key(&shared_key(), KeyLayout::Blob).unwrap();
+    store.put_key(&shared_key()).unwrap();
     for path in
         CURVES.iter().flat_map(|it| ["circuit.r1cs", "circuit.zkey"].map(|f| fixture(it, f)))
     {

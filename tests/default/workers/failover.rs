@@ -10,7 +10,6 @@ use std::path::Path;
 use std::time::Duration;
 use zkpnet_actors::coordinator::tasks::Cancel;
 use zkpnet_actors::coordinator::worker_registry::{News, Report};
-use zkpnet_actors::worker::session::{CallError, Coordinator};
 use zkpnet_base::telemetry::{Page, Source};
 use zkpnet_ledger::{
     Attempt, Day, FailureCause, FailureKind, Ledger, TaskId, TaskStatus, TenantId, UsageTotals,
@@ -18,6 +17,7 @@ use zkpnet_ledger::{
 };
 use zkpnet_raft::{InProcessNetwork, NodeId};
 use zkpnet_rpc::RunningRpc;
+use zkpnet_worker::session::{CallError, Coordinator};
 
 struct Three {
     network: InProcessNetwork,

@@ -7,12 +7,12 @@ use crate::workers::remote::{Guards, Remote, open_one, reach};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
-use zkpnet_actors::worker::prover_pool::ProofMaker;
-use zkpnet_actors::worker::prover_pool::{Groth16Prover, Prove};
 use zkpnet_builtin::catalog;
 use zkpnet_ledger::{CircuitId, TaskStatus};
 use zkpnet_proof::{Bytes32, CircuitInput, MerkleWitness, ProvingKey, Stop};
-use zkpnet_store::{KeyLayout, Store};
+use zkpnet_store::Store;
+use zkpnet_worker::prover_pool::ProofMaker;
+use zkpnet_worker::prover_pool::{Groth16Prover, Prove};
 
 #[actix_rt::test]
 async fn a_worker_without_the_key_fetches_it_and_keeps_it() {
@@ -62,7 +62,7 @@ async fn a_damaged_key_is_not_used_and_costs_the_task_no_attempt() {
     let (folder, own_keys, bad_keys) =
         (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let bad = Store::in_keys_dir(bad_keys.path()).unwrap();
-    let damaged = bad.put_key(&shared_key(), KeyLayout::Blob).unwrap().path();
+    let damaged = bad.put_key(&shared_key()).unwrap().path();
     let mut bytes = std::fs::read(&damaged).unwrap();
     let middle = bytes.len() / 2;
     bytes[middle] ^= 1;
@@ -91,9 +91,11 @@ fn the_least_recently_used_keys_leave_the_memory_when_it_is_full() {
     let folder = tempfile::tempdir().unwrap();
     let store = Store::in_keys_dir(folder.path()).unwrap();
     let small = shared_key();
-    let large = ProvingKey::generate(&catalog::all()[1], &mut rand_core::OsRng).unwrap();
+    let large =
+        ProvingKey::generate(&catalog::all()[1], &mut rand_core::UnwrapErr(getrandom::SysRng))
+            .unwrap();
     for key in [&small, &large] {
-        store.put_key(key, KeyLayout::Blob).unwrap();
+        store.put_key(key).unwrap();
     }
     let leaves = [Bytes32::new([1; 32]), Bytes32::new([2; 32])];
     let input = CircuitInput::MerklePoseidon(MerkleWitness::open(&leaves, 0).unwrap());
@@ -112,8 +114,7 @@ fn the_least_recently_used_keys_leave_the_memory_when_it_is_full() {
     // A key that is ready for proofs takes more memory than its bytes. How much it takes depends
     // only on the circuit.
     let memory = |key: &ProvingKey| {
-        key.prover().unwrap();
-        key.memory_bytes()
+        zkpnet_proof::loaded::LoadedCircuit::from_catalog(key).unwrap().memory_bytes()
     };
     let both = memory(&small) + memory(&large);
 

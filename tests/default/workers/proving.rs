@@ -7,10 +7,10 @@ use std::net::SocketAddr;
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
 use zkpnet_actors::coordinator::tasks::Cancel;
-use zkpnet_actors::worker::prover_pool::{Groth16Prover, ProofMaker as _};
-use zkpnet_actors::worker::session::{Spool, WorkerProfile};
 use zkpnet_ledger::{Incarnation, TaskStatus, TenantId, WorkerId, WorkerState};
 use zkpnet_store::Store;
+use zkpnet_worker::prover_pool::{Groth16Prover, ProofMaker as _};
+use zkpnet_worker::session::{Spool, WorkerProfile};
 
 async fn in_progress(rig: &Rig, task: zkpnet_ledger::TaskId) {
     rig.ledger_says("it has begun", |ledger| {

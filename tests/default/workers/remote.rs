@@ -8,12 +8,12 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::TcpListener;
 use zkpnet_actors::runtime::{CpuPool, Supervisor, SupervisorHandle};
-use zkpnet_actors::worker::prover_pool::{ProofMaker, ProverPool, ProverPoolHandle};
-use zkpnet_actors::worker::session::{Session, SessionHandle, WorkerProfile};
 use zkpnet_base::tls::{ClusterToken, TlsMaterial};
 use zkpnet_raft::NodeId;
 use zkpnet_rpc::{ClientOptions, RemoteCoordinator, RunningRpc, ServeOptions, Topology, serve};
 use zkpnet_store::Store;
+use zkpnet_worker::prover_pool::{ProofMaker, ProverPool, ProverPoolHandle};
+use zkpnet_worker::session::{Session, SessionHandle, WorkerProfile};
 
 /// The token and the certificates of a worker port, or of its client.
 #[derive(Default)]

@@ -9,6 +9,7 @@ mod bounded;
 pub mod files;
 pub mod graphs;
 pub mod http;
+mod key_pair;
 pub mod lab;
 pub mod postgres;
 pub mod process;
@@ -19,6 +20,7 @@ mod zeros;
 
 pub use bounded::{Bounded, finish};
 pub use http::{Client, Response};
+pub use key_pair::write_key_pair;
 pub use process::{DevNode, Process, said, said_with, succeeded, without_settings, zkpnet};
 pub use zeros::Zeros;
 

@@ -4,7 +4,7 @@
 use crate::archive::support::{BATCH, write_on};
 use crate::postgres::{Archive as _, Postgres, Stop};
 use rand_chacha::ChaCha8Rng;
-use rand_chacha::rand_core::{RngCore as _, SeedableRng as _};
+use rand_core::{Rng as _, SeedableRng as _};
 use std::time::Duration;
 use tokio::sync::mpsc;
 use zkpnet_archive::ArchiveStore;

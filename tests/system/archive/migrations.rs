@@ -54,12 +54,12 @@ async fn the_schema_of_a_release_serves_until_the_rules_are_raised() {
     let database = Database::new();
     let store = database.store();
     let measured = |number| Task { cpu_us: Some(7), ..completed(number) };
-    let tasks = [completed(1), measured(2), Task { gpu_us: 8, ..measured(3) }];
-    store.migrate_for(RulesVersion(8)).await.unwrap();
+    let tasks = [measured(1), Task { gpu_us: 8, ..measured(2) }];
+    store.migrate_for(RulesVersion(9)).await.unwrap();
     let mut claim = store.claim("cluster", Term(1), "coordinator-1").await.unwrap();
-    for (index, (rules, version)) in [(8, "2"), (9, "4"), (10, "5")].into_iter().enumerate() {
+    for (index, (rules, version)) in [(9, "4"), (10, "5")].into_iter().enumerate() {
         store.migrate_for(RulesVersion(rules)).await.unwrap();
-        store.migrate_for(RulesVersion(8)).await.expect("a follower may learn of a raise later");
+        store.migrate_for(RulesVersion(9)).await.expect("a follower may learn of a raise later");
         assert_eq!(database.sql("SELECT max(version) FROM refinery_schema_history"), version);
         let batch = items(index as u64, &tasks[index..=index]);
         claim = store.write_batch(&claim, index as u64, &batch).await.unwrap();

@@ -4,7 +4,7 @@
 use crate::archive::support::{BATCH, completed, items, write_on};
 use crate::postgres::{Archive as _, Postgres, PostgresOptions, Stop};
 use rand_chacha::ChaCha8Rng;
-use rand_chacha::rand_core::{RngCore as _, SeedableRng as _};
+use rand_core::{Rng as _, SeedableRng as _};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU16, Ordering};
 use std::time::Duration;

@@ -65,7 +65,7 @@ fn the_released_chart_is_upgraded_and_its_volumes_enlarged_with_kubernetes() {
 /// Makes `config/kubernetes` a copy of this version's manifests that fits the node.
 fn check_out(cluster: &KubeCluster, tag: &str) {
     let archive = match tag {
-        RELEASED => r#"git -c safe.directory="$TREE" -C "$TREE" archive d6365a7f"#,
+        RELEASED => r#"git -c safe.directory="$TREE" -C "$TREE" archive 009496f6"#,
         _ => r#"tar -C "$TREE" -c"#,
     };
     cluster.run(&format!(

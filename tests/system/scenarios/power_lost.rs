@@ -3,14 +3,14 @@
 
 use crate::scenarios::support::shim::Setting;
 use crate::scenarios::support::{Cluster, Load, Plan, checks, poll_until, rounds};
-use rand_core::{RngCore as _, SeedableRng as _};
+use rand_core::{Rng as _, SeedableRng as _};
 use std::time::Duration;
 
 #[test]
 #[ignore = "needs root, for network namespaces"]
 fn a_loss_of_power_takes_nothing_that_was_acknowledged() {
     let seed = std::env::var("ZKPNET_TEST_SEED").ok().map(|text| text.parse().unwrap());
-    let seed = seed.unwrap_or_else(|| rand_core::OsRng.next_u64());
+    let seed = seed.unwrap_or_else(|| rand_core::UnwrapErr(getrandom::SysRng).next_u64());
     println!("replay what is lost with ZKPNET_TEST_SEED={seed}");
     let mut rng = rand_chacha::ChaCha8Rng::seed_from_u64(seed);
     // Frequent snapshots, so that some are lost half-made.

@@ -2,15 +2,14 @@
 
 use blst::{blst_fp, blst_fp2, blst_p1_affine, blst_p2_affine};
 use blstrs::{G1Affine, G1Projective, G2Affine, G2Projective, Scalar};
+use group::CurveAffine;
 use group::Group;
-use group::prime::{PrimeCurve, PrimeCurveAffine};
+use group::prime::PrimeCurve;
 
 use super::{Affine, Curve};
 
 /// A group of BLS12-381, with the other types of `blstrs`.
-pub trait BlstCurve:
-    Curve<Affine: PrimeCurveAffine<Curve = Self::Projective, Scalar = Scalar>>
-{
+pub trait BlstCurve: Curve<Affine: CurveAffine<Curve = Self::Projective, Scalar = Scalar>> {
     /// The library's projective point.
     type Projective: PrimeCurve<Affine = Self::Affine, Scalar = Scalar> + Group + Send + Sync;
 }

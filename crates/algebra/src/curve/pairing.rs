@@ -18,7 +18,7 @@ use blst::{
     blst_p2_affine, blst_precompute_lines,
 };
 use blstrs::{G1Affine, G1Projective, G2Affine};
-use group::prime::PrimeCurveAffine;
+use group::CurveAffine;
 use group::{Curve, Group};
 
 /// Lines of a Miller loop over the parameter of BLS12-381: one for each of its 63 doublings and 5

@@ -172,6 +172,7 @@ impl Components<2> for Fq2 {
 mod tests {
     use crate::field::BaseField;
     use crate::field::Prime254;
+    use crate::random::Sample;
     use ark_ff::PrimeField;
     use rand_chacha::ChaCha20Rng;
     use rand_core::SeedableRng;
@@ -182,7 +183,7 @@ mod tests {
         let smallest = F::from_words([1, 0, 0, 0]);
         let powers = std::iter::successors(Some(smallest), |power| Some(power.double())).take(260);
         let extremes = powers.flat_map(|it| [it, -it, it - smallest, it + smallest]);
-        for element in extremes.chain((0..2000).map(|_| F::rand(&mut rng))) {
+        for element in extremes.chain((0..2000).map(|_| F::sample(&mut rng))) {
             assert_eq!(BaseField::invert(&element), element.inverse().unwrap_or_default());
         }
     }

@@ -6,7 +6,7 @@
 use ark_bn254::Fq;
 use blst::blst_fp;
 use rand_chacha::ChaCha20Rng;
-use rand_core::RngCore;
+use rand_core::Rng;
 
 use super::{BaseField, Integer, Prime254, bls12_381, difference, negated_inverse, sum};
 

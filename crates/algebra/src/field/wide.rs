@@ -69,7 +69,7 @@ fn shifted(number: [u64; 4]) -> [u64; 4] {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use ark_ff::UniformRand;
+    use crate::random::Sample;
     use rand_chacha::ChaCha20Rng;
     use rand_core::SeedableRng;
 
@@ -79,7 +79,7 @@ mod tests {
         // The steps see the Montgomery form, so that is where the extremes are.
         let words = [[0; 4], [1, 0, 0, 0], [u64::MAX, u64::MAX, u64::MAX, 0], [0, 0, 0, 1 << 61]];
         let extremes = words.map(Fq::from_words).into_iter().flat_map(|part| [part, -part]);
-        let parts: Vec<Fq> = extremes.chain((0..8).map(|_| Fq::rand(&mut rng))).collect();
+        let parts: Vec<Fq> = extremes.chain((0..8).map(|_| Fq::sample(&mut rng))).collect();
         let elements = parts.iter().flat_map(|c0| parts.iter().map(|c1| Fq2::new(*c0, *c1)));
         for a in elements.clone() {
             assert_eq!(fq2_square(&a), a * a);

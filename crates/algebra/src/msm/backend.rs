@@ -28,6 +28,11 @@ pub trait MsmCurve: Split {
     /// The fastest backend that `instructions` allows and this processor supports.
     fn backend(instructions: Instructions) -> Box<dyn Backend<Self>>;
 
+    /// The fastest backend that this process may use.
+    fn best_backend() -> Box<dyn Backend<Self>> {
+        Self::backend(Instructions::Best)
+    }
+
     /// An empty list of bases for that backend's adder. This is apart from [`Backend`], so that a
     /// program that only proves does not link the work on keys.
     fn empty_bases(capacity: usize, instructions: Instructions) -> Box<dyn builder::Points<Self>>;

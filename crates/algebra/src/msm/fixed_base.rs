@@ -20,8 +20,8 @@ use crate::curve::bls12_381::BlstCurve;
 use crate::curve::{Affine, Curve, Xyzz};
 use crate::field::Integer;
 use crate::ntt::Scalar as _;
+use crate::parallel;
 use crate::wiped::Wiped;
-use crate::{Instructions, parallel};
 
 /// Scalars that are best processed together. They fill the adder's batches, and their sums stay in
 /// the second-level cache.
@@ -37,11 +37,11 @@ pub struct FixedBase<C: Curve>(Box<dyn Multiples<C>>);
 impl<C: MsmCurve> FixedBase<C> {
     /// Computes the tables for about `multiples` multiples of `base`, on the threads of the
     /// caller's rayon pool.
-    pub fn new(base: &C::Affine, multiples: usize, instructions: Instructions) -> Self {
+    pub fn new(base: &C::Affine, multiples: usize) -> Self {
         // Points of G2 on BLS12-381 are larger than any others.
         let bits_max = WINDOW_BITS_MAX - usize::from(size_of::<Affine<C::Field>>() > 128);
         let window_bits = window_bits_for(multiples).min(bits_max);
-        C::backend(instructions).fixed_base(&C::coordinates(base), window_bits)
+        C::best_backend().fixed_base(&C::coordinates(base), window_bits)
     }
 
     /// Computes the multiples on the calling thread. Each scalar must be below the order.

@@ -93,19 +93,20 @@ fn digits(half: &Signed) -> [i8; DIGITS] {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::random::Sample;
     use ark_ec::CurveGroup;
-    use ark_ff::{Field, UniformRand};
+    use ark_ff::Field;
     use rand_chacha::ChaCha20Rng;
     use rand_core::SeedableRng;
 
     fn sums_are_those_of_arkworks<G: CurveGroup<ScalarField = Fr>>(sum: fn(&[(G, Fr)]) -> G) {
         let mut rng = ChaCha20Rng::seed_from_u64(1);
-        let point = G::generator() * Fr::rand(&mut rng);
+        let point = G::generator() * Fr::sample(&mut rng);
         let half = Fr::from(2).inverse().unwrap();
         let extremes = [0, 1, 7, 8, 9, u128::MAX >> 1, u128::MAX / 15 * 8].map(Fr::from);
-        let random: Vec<_> = (0..20).map(|_| Fr::rand(&mut rng)).collect();
+        let random: Vec<_> = (0..20).map(|_| Fr::sample(&mut rng)).collect();
         for scalar in extremes.into_iter().chain([half]).chain(random) {
-            let other = (point * scalar, Fr::rand(&mut rng));
+            let other = (point * scalar, Fr::sample(&mut rng));
             let terms = [(point, scalar), (point, scalar), (G::ZERO, scalar), other];
             for count in 0..=terms.len() {
                 let products = terms[..count].iter().map(|(point, scalar)| *point * scalar);

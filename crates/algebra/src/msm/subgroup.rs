@@ -4,8 +4,9 @@
 //! that are outside as well, and at most one of them lets a sum be inside. Adding a point to a
 //! bucket chooses its factors for five sums at once.
 
+use getrandom::SysRng;
 use rand_chacha::ChaCha20Rng;
-use rand_core::{OsRng, RngCore, SeedableRng};
+use rand_core::{Rng, SeedableRng, UnwrapErr};
 
 use super::adder::{Adder, Operand};
 use super::sum::{Workspace, Workspaces};
@@ -57,7 +58,7 @@ fn round<C: MsmCurve, A: Adder<C>>(
     points: &[A::Point],
 ) -> [A::Point; DIGITS.len()] {
     let mut seed = [0; 32];
-    OsRng.fill_bytes(&mut seed);
+    UnwrapErr(SysRng).fill_bytes(&mut seed);
     let mut rng = ChaCha20Rng::from_seed(seed);
     let bytes = std::iter::repeat_with(|| rng.next_u64().to_le_bytes()).flatten();
     let chosen = bytes.map(usize::from).filter(|bucket| *bucket < BUCKETS);

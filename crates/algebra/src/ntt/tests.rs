@@ -7,7 +7,7 @@ use bellman::multicore::Worker;
 use blstrs::Scalar;
 use ff::PrimeField as _;
 use rand_chacha::ChaCha8Rng;
-use rand_core::RngCore;
+use rand_core::Rng;
 
 use super::Scalar as _;
 use super::*;

@@ -2,12 +2,14 @@
 //! run, except with `ZKPNET_LONG`, which makes them many and new. `PROPTEST_RNG_SEED` replays the
 //! seed that a failed test has printed, and `PROPTEST_CASES` sets the number of cases.
 
+use crate::random::Sample;
 use ark_ff::{Field, PrimeField};
 use blst::{blst_fp, blst_fp2};
+use getrandom::SysRng;
 use num_bigint::BigUint;
 use proptest::test_runner::{Config, RngSeed};
 use rand_chacha::ChaCha8Rng;
-use rand_core::{OsRng, RngCore, SeedableRng};
+use rand_core::{Rng, SeedableRng, UnwrapErr};
 
 use crate::field::BaseField;
 
@@ -20,7 +22,8 @@ fn setting<T: std::str::FromStr>(name: &str) -> Option<T> {
 }
 
 fn seed(usual: u64) -> u64 {
-    let seed = setting("PROPTEST_RNG_SEED").unwrap_or(usual_or_long(usual, OsRng.next_u64()));
+    let seed =
+        setting("PROPTEST_RNG_SEED").unwrap_or(usual_or_long(usual, UnwrapErr(SysRng).next_u64()));
     println!("PROPTEST_RNG_SEED={seed}");
     seed
 }
@@ -53,7 +56,7 @@ pub(crate) fn number<F: PrimeField>(rng: &mut ChaCha8Rng) -> F {
             let limbs = (0..8).fold(BigUint::ZERO, |high, _| (high << bits) + pick(rng, &ends));
             F::from(limbs % (one << (F::MODULUS_BIT_SIZE - pick(rng, &[1, 2]))))
         }
-        _ => F::rand(rng),
+        _ => F::sample(rng),
     };
     pick(rng, &[centre, centre, -centre]) + pick(rng, &[F::ZERO, F::ZERO, F::ONE, -F::ONE])
 }

@@ -4,17 +4,22 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use bellman::groth16::{
+use ark_bls12_381::Bls12_381;
+use bellman::{ConstraintSystem, LinearCombination, SynthesisError, Variable};
+use bellman_groth16::{
     create_proof, generate_random_parameters, prepare_verifying_key, verify_proof,
 };
-use bellman::{ConstraintSystem, LinearCombination, SynthesisError, Variable};
 use blstrs::{G1Affine, G2Affine};
-use group::Curve as _;
+use ff::Field;
+use group::{Curve as _, CurveAffine};
 use rand_chacha::ChaCha20Rng;
 use rand_core::SeedableRng;
+use zkpnet_groth16_core::proving_key::{Job, ProvingKey};
+use zkpnet_groth16_core::tables::{Coverage, Tables};
 use zkpnet_test_keys::{damaged_g1, damaged_g2};
 
 use super::*;
+use crate::key::{BellmanReduction, lay_out};
 
 /// A circuit with all kinds of constraints: products, sums with different coefficients, booleans,
 /// and inputs in every matrix. It also has an empty constraint, terms with coefficient zero,
@@ -114,8 +119,19 @@ fn bytes(proof: &Proof<Bls12>) -> Vec<u8> {
     bytes
 }
 
-fn still() -> Duration {
-    Duration::ZERO
+type Key = ProvingKey<Bls12_381, BellmanReduction>;
+
+fn laid_out(blank: impl Circuit<Scalar>, key: &Parameters<Bls12>, with: Instructions) -> Key {
+    lay_out(Matrices::from_circuit(blank).unwrap().unwrap(), key, with).unwrap()
+}
+
+/// The proof with these factors of the blinding. It is not verified.
+fn blinded(key: &Key, circuit: impl Circuit<Scalar> + Clone, t: Scalar, u: Scalar) -> Proof<Bls12> {
+    let values = crate::values_of(circuit).unwrap().iter().map(Scalar::to_bytes_le).collect();
+    let witness = Witness::new(zkpnet_circom::Curve::Bls12_381, values).unwrap();
+    let (sums, _) = key.sums(&witness, Job::new(&Stop::new(), &|| Duration::ZERO)).unwrap();
+    let Points { a, b, c } = key.blind(sums, [&t, &u]);
+    Proof { a, b, c }
 }
 
 /// Panics unless our proof equals bellman's before it is blinded, with and without vector
@@ -126,34 +142,23 @@ fn assert_bellmans<C: Circuit<Scalar> + Clone + Sync>(
     blank: C,
     parameters: &Parameters<Bls12>,
 ) {
-    let best = Prover::new(blank.clone(), parameters).unwrap();
-    let portable = Prover::with_instructions(blank, parameters, Instructions::Portable).unwrap();
+    let best = laid_out(blank.clone(), parameters, Instructions::Best);
+    let portable = laid_out(blank, parameters, Instructions::Portable);
     // With these, the proof is not blinded.
     let (t, u) = (Scalar::ONE, Scalar::ZERO);
     let expected = create_proof(circuit.clone(), parameters, u, u).unwrap();
     for (prover, tables) in [(&best, false), (&best, true), (&portable, false), (&portable, true)] {
         if tables {
-            prover.make_tables(parameters, 16 << 20);
+            prover.make(Coverage::All, 16 << 20, &|| {});
         } else {
-            prover.drop_tables();
+            prover.clear();
         }
         for threads in [1, 2] {
             let pool = rayon::ThreadPoolBuilder::new().num_threads(threads).build().unwrap();
-            let proven = pool
-                .install(|| {
-                    prover.prove_with(
-                        circuit.clone(),
-                        &t,
-                        &u,
-                        &MemoryBound::ANY,
-                        &Stop::new(),
-                        &still,
-                    )
-                })
-                .unwrap();
-            let how = (prover.key.instructions, threads, tables);
+            let proof = pool.install(|| blinded(prover, circuit.clone(), t, u));
+            let how = (prover.instructions, threads, tables);
             assert_eq!(
-                bytes(&proven.proof),
+                bytes(&proof),
                 bytes(&expected),
                 "{name}: instructions, threads, tables {how:?}"
             );
@@ -332,7 +337,8 @@ fn a_proof_can_be_given_up_before_every_phase_and_not_after_the_last() {
     assert!(matches!(result, Err(ProveError::Stopped)));
     for wanted in 0..all {
         let (stopped, finished, asked) = stopped_at(wanted);
-        let in_the_last_phase = wanted + 2 >= all;
+        // The check follows the last phase, and is not given up either.
+        let in_the_last_phase = wanted + 4 >= all;
         assert_eq!(
             (stopped, finished),
             (!in_the_last_phase, in_the_last_phase),
@@ -353,29 +359,26 @@ fn the_times_of_all_phases_are_those_of_the_callers_clock() {
     let proven =
         one_thread.install(|| prover.prove_timed(circuit, &mut rng, &Stop::new(), &clock)).unwrap();
     let second = Duration::from_secs(1);
-    let PhaseTimes { synthesis, products, fft, msm_a, msm_b, msm_c } = proven.times;
-    assert_eq!([synthesis, fft, msm_a, msm_b, msm_c], [second; 5]);
-    assert_eq!(products, 2 * second);
+    let PhaseTimes { synthesis, products, fft, msm_a, msm_b, msm_c, check } = proven.times;
+    assert_eq!([synthesis, products, fft, msm_a, msm_b, msm_c, check], [second; 7]);
 }
 
 #[test]
 fn a_blinded_proof_holds_and_has_other_points() {
     let circuit = MixedCircuit::new(20, 2);
     let parameters = key(&circuit, 16);
-    let prover = Prover::new(circuit.blank(), &parameters).unwrap();
-    let with = |t, u| {
-        let circuit = circuit.clone();
-        prover.prove_with(circuit, &t, &u, &MemoryBound::ANY, &Stop::new(), &still).unwrap()
-    };
+    let key = laid_out(circuit.blank(), &parameters, Instructions::Best);
+    let with = |t, u| blinded(&key, circuit.clone(), t, u);
+    let public_inputs = crate::values_of(circuit.clone()).unwrap()[1..=2].to_vec();
     let (one, zero) = (Scalar::ONE, Scalar::ZERO);
     let plain = with(one, zero);
     let verifier = prepare_verifying_key(&parameters.vk);
     let two = one.double();
     for (t, u) in [(one, zero), (two, zero), (one, one), (-one, two), (two, -one)] {
-        let Proof { a, b, c } = with(t, u).proof;
-        assert!(verify_proof(&verifier, &Proof { a, b, c }, &plain.public_inputs).is_ok());
-        assert_eq!((a == plain.proof.a, c == plain.proof.c), (t == one, u == zero), "{t}, {u}");
-        assert_eq!(b == plain.proof.b, t == one && u == zero, "{t}, {u}");
+        let Proof { a, b, c } = with(t, u);
+        assert!(verify_proof(&verifier, &Proof { a, b, c }, &public_inputs).is_ok());
+        assert_eq!((a == plain.a, c == plain.c), (t == one, u == zero), "{t}, {u}");
+        assert_eq!(b == plain.b, t == one && u == zero, "{t}, {u}");
     }
 }
 
@@ -383,14 +386,11 @@ fn a_blinded_proof_holds_and_has_other_points() {
 fn a_first_sum_of_zero_is_blinded_like_others() {
     let circuit = MixedCircuit::new(3, 1);
     let parameters = key(&circuit, 17);
-    let mut prover = Prover::new(circuit.blank(), &parameters).unwrap();
-    let with = |prover: &Prover, t, u| {
-        let circuit = circuit.clone();
-        prover.prove_with(circuit, &t, &u, &MemoryBound::ANY, &Stop::new(), &still).unwrap().proof
-    };
+    let mut prover = laid_out(circuit.blank(), &parameters, Instructions::Best);
+    let with = |key: &Key, t, u| blinded(key, circuit.clone(), t, u);
     let one = Scalar::ONE;
     let Proof { a, c, .. } = with(&prover, one, Scalar::ZERO);
-    prover.key.alpha1 = (parameters.vk.alpha_g1.to_curve() - a).to_affine();
+    prover.alpha1 = (parameters.vk.alpha_g1.to_curve() - a).to_affine();
     for (t, u) in [(one, one), (one.double(), one), (-one, one.double())] {
         let proof = with(&prover, t, u);
         assert!(!bool::from(proof.a.is_identity() | proof.b.is_identity()));

@@ -1,7 +1,7 @@
 //! Compares key generation with bellman's. The same toxic values must give the same bytes or the
 //! same error.
 
-use bellman::groth16::{
+use bellman_groth16::{
     Proof, create_proof, generate_parameters, prepare_verifying_key, verify_proof,
 };
 use ff::PrimeField;
@@ -145,7 +145,7 @@ fn a_secret_point_inside_the_domain_makes_what_bellman_makes() {
 
 #[test]
 fn the_lagrange_polynomials_at_a_point_interpolate_the_powers_of_the_roots() {
-    let tau = Scalar::random(ChaCha20Rng::seed_from_u64(7));
+    let tau = Scalar::random(&mut ChaCha20Rng::seed_from_u64(7));
     for bits in [0, 1, 5, 13] {
         let values = lagrange(tau, bits);
         let root = Scalar::ROOT_OF_UNITY.pow_vartime([1u64 << (Scalar::S - bits)]);

@@ -2,13 +2,14 @@
 
 use std::sync::OnceLock;
 
-use bellman::groth16::create_random_proof;
+use bellman_groth16::create_random_proof;
 use blstrs::{Bls12, G1Affine, G1Projective, G2Affine, Scalar};
 use ff::{Field, PrimeField};
+use getrandom::SysRng;
 use group::{Curve, Group, GroupEncoding};
 use proptest::prelude::*;
 use rand_chacha::ChaCha20Rng;
-use rand_core::{OsRng, SeedableRng};
+use rand_core::{SeedableRng, UnwrapErr};
 use zkpnet_groth16_core::KeygenProgress;
 
 use super::synthetic::Synthetic;
@@ -52,7 +53,7 @@ fn shared() -> &'static Fixture {
 
 /// Verifies the proofs in a batch, one by one, and with bellman. All verdicts must agree.
 fn verdicts(fixture: &Fixture, proofs: &[Proven]) -> Vec<Result<bool, VerifyError>> {
-    let together = fixture.fast.verify_batch(proofs, &mut OsRng);
+    let together = fixture.fast.verify_batch(proofs, &mut UnwrapErr(SysRng));
     let alone: Vec<_> =
         proofs.iter().map(|(proof, inputs)| fixture.fast.verify(proof, inputs)).collect();
     let bellman: Vec<_> =
@@ -226,7 +227,7 @@ fn a_pool_of_threads_says_the_same() {
     let mut proofs = [&fixture.proofs[..], &fixture.proofs[..], &fixture.proofs[..]].concat();
     proofs[19] = spoil(&proofs[19], Spoiled::OtherInput);
     proofs[3] = spoil(&proofs[3], Spoiled::OffCurve);
-    let in_pool = pool.install(|| fixture.fast.verify_batch(&proofs, &mut OsRng));
+    let in_pool = pool.install(|| fixture.fast.verify_batch(&proofs, &mut UnwrapErr(SysRng)));
     assert_eq!(in_pool, verdicts(fixture, &proofs));
     assert_eq!(in_pool.iter().filter(|verdict| **verdict == Ok(true)).count(), 22);
 }

@@ -6,7 +6,7 @@ pub(crate) mod synthetic;
 use std::sync::OnceLock;
 
 use ::bls12_381::Bls12 as Other;
-use bellman::groth16::Parameters;
+use bellman_groth16::Parameters;
 use blstrs::{Bls12, G1Affine, G2Affine, Scalar};
 use ff::PrimeField;
 use rand_chacha::ChaCha20Rng;

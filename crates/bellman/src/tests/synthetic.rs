@@ -4,7 +4,7 @@ use bellman::{Circuit, ConstraintSystem, LinearCombination, SynthesisError};
 use blstrs::Scalar;
 use ff::Field;
 use rand_chacha::ChaCha20Rng;
-use rand_core::{RngCore, SeedableRng};
+use rand_core::{Rng, SeedableRng};
 
 /// A circuit in which each step multiplies two random linear combinations of earlier values.
 #[derive(Clone, Debug)]

@@ -2,7 +2,7 @@
 //! change a value and check the constraints again.
 
 use bellman::{ConstraintSystem, Index, LinearCombination, SynthesisError, Variable};
-use rand_core::RngCore;
+use rand_core::Rng;
 
 use zkpnet_groth16::constraints::evaluate;
 use zkpnet_poseidon::ProofField;
@@ -51,7 +51,7 @@ impl<F: ProofField> Recording<F> {
 
     /// The private variables that can be changed without breaking a constraint. Each variable is
     /// set to a random value, to its own value plus one, to 0 and to 1.
-    pub(crate) fn unbound_by_changes(&mut self, rng: &mut impl RngCore) -> Vec<usize> {
+    pub(crate) fn unbound_by_changes(&mut self, rng: &mut impl Rng) -> Vec<usize> {
         assert!(self.is_satisfied(), "the system must be satisfied before the changes");
         let mut uses = vec![Vec::new(); self.aux.len()];
         for (constraint, sides) in self.constraints.iter().enumerate() {

@@ -11,7 +11,6 @@ use std::ops::Range;
 
 use ark_ec::AffineRepr;
 use ark_ff::Field;
-use zkpnet_algebra::Instructions;
 use zkpnet_algebra::ntt::bit_reverse;
 use zkpnet_circom::{PowersList as List, PtauWriter};
 use zkpnet_groth16_core::LoadError;
@@ -117,7 +116,7 @@ impl<'a, C: ArkBridge> PointIntt<'a, C> {
         let n = 1 << log;
         let twiddles = Weights::new(root_of_unity::<ScalarOf<C>>(log).inverse()?, n);
         let factor = ScalarOf::<C>::from(n as u64).inverse()?;
-        Some(Self { n, twiddles, factor, batched: Batched::new(Instructions::Best, watch), watch })
+        Some(Self { n, twiddles, factor, batched: Batched::new(watch), watch })
     }
 
     fn run(&self, stored: &mut Stored<'_, C>) -> Result<(), StepError> {

@@ -7,11 +7,12 @@
 use std::ops::Range;
 
 use ark_ec::{AffineRepr, CurveConfig, CurveGroup, PrimeGroup};
-use ark_ff::{AdditiveGroup, UniformRand};
-use rand_core::OsRng;
-use zkpnet_algebra::Instructions;
+use ark_ff::AdditiveGroup;
+use getrandom::SysRng;
+use rand_core::UnwrapErr;
 use zkpnet_algebra::field::Integer;
 use zkpnet_algebra::msm::Factors;
+use zkpnet_algebra::random::Sample;
 use zkpnet_circom::PowersList as List;
 use zkpnet_groth16_core::PointChecks;
 use zkpnet_groth16_core::batched::weight;
@@ -38,7 +39,7 @@ impl ListSums {
     /// Draws the factors for a file of this power.
     pub(crate) fn random<E: Engine>(power: u32) -> Self {
         let factors = ShortFactors::random().iter().take(Self::chunk_len(power));
-        let step = integer(E::ScalarField::rand(&mut OsRng));
+        let step = integer(E::ScalarField::sample(&mut UnwrapErr(SysRng)));
         Self { factors: Factors::new(factors.collect()), step }
     }
 
@@ -73,8 +74,7 @@ impl ListSums {
         let has_cofactor = !<C::Point as AffineRepr>::Config::cofactor_is_one();
         let is_costly = required == Required::InSubgroup && has_cofactor;
         let read_len = if is_costly { len.max(chunk_len()) } else { READ_LEN };
-        let (mut totals, mut chunks) =
-            (Vec::new(), C::backend(Instructions::Best).chunked_msm(len));
+        let (mut totals, mut chunks) = (Vec::new(), C::best_backend().chunked_msm(len));
         for first in places.clone().step_by(len) {
             let chunk = first..places.end.min(first + len);
             for_chunks_of::<C, SetupError>(

@@ -8,9 +8,11 @@
 use std::ops::Range;
 
 use ark_ec::{AffineRepr, CurveGroup};
-use ark_ff::{AdditiveGroup, FftField, Field, UniformRand};
+use ark_ff::{AdditiveGroup, FftField, Field};
 use blake2::{Blake2b512, Digest};
-use rand_core::OsRng;
+use getrandom::SysRng;
+use rand_core::UnwrapErr;
+use zkpnet_algebra::random::Sample;
 use zkpnet_circom::{Beacon, PowersList as List};
 use zkpnet_groth16_core::batched::WEIGHT_IN_G2;
 use zkpnet_groth16_core::curves::{ArkBridge, Engine, integer, same_ratio};
@@ -230,7 +232,7 @@ impl<E: Engine> Check<'_, '_, E> {
 
     fn lagrange(&mut self) -> Result<(), SetupError> {
         let (power, watch) = (self.file.power(), self.watch);
-        let (x, len) = (E::ScalarField::rand(&mut OsRng), List::Tau1.points(power));
+        let (x, len) = (E::ScalarField::sample(&mut UnwrapErr(SysRng)), List::Tau1.points(power));
         let (mut whole, mut of_powers) =
             (E::G1::ZERO, geometric(E::ScalarField::ONE, x).map(integer));
         // Factors of full length take twice as long.

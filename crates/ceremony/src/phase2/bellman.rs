@@ -8,10 +8,11 @@ use std::io::SeekFrom;
 use std::ops::Range;
 
 use ark_ec::AffineRepr;
-use ark_ff::{AdditiveGroup, Field, UniformRand};
+use ark_ff::{AdditiveGroup, Field};
 use blake2::Digest;
-use rand_core::OsRng;
-use zkpnet_algebra::Instructions;
+use getrandom::SysRng;
+use rand_core::UnwrapErr;
+use zkpnet_algebra::random::Sample;
 use zkpnet_circom::{AnyFile, ContributionRecord, FormatError, Part, Zkey, ZkeyHeader, ZkeyWriter};
 use zkpnet_groth16_core::batched::Batched;
 use zkpnet_groth16_core::curves::{ArkBridge, Engine, integer, same_ratio};
@@ -106,7 +107,7 @@ fn scale<E: Engine>(
     watch: Watch<'_>,
 ) -> Result<(), LoadError> {
     let factors: Vec<_> = factors.take(points.len()).map(integer).collect();
-    Batched::<E::Group1>::new(Instructions::Best, watch).scale(points, &|place| factors[place])?;
+    Batched::<E::Group1>::new(watch).scale(points, &|place| factors[place])?;
     watch.advance(points.len())
 }
 
@@ -264,7 +265,7 @@ fn check_division<E: Engine>(
     watch: Watch<'_>,
 ) -> Result<(), StepError> {
     let short = ShortFactors::random();
-    let x = E::ScalarField::rand(&mut OsRng);
+    let x = E::ScalarField::sample(&mut UnwrapErr(SysRng));
     let sums = |key: &mut KeyFile<'_>| -> Result<_, SetupError> {
         let of_h = on_odd_roots_without_spare(x, key.header().domain as usize).map(integer);
         let l = list_sum::<E>(key, Part::L, short.iter(), watch)?;

@@ -4,7 +4,6 @@
 use ark_ec::AffineRepr;
 use ark_ff::{BigInteger, Field, PrimeField};
 use blake2::{Blake2b512, Digest};
-use zkpnet_algebra::Instructions;
 use zkpnet_circom::{Part, PowersList as List};
 use zkpnet_groth16_core::batched::Batched;
 use zkpnet_groth16_core::curves::{ArkBridge, Engine};
@@ -157,7 +156,7 @@ fn hash_quotient<E: Engine>(
         let end = (first + PIECE).min(n - 1);
         let mut read = |at| points::<E::Group1>(ptau, List::Tau1, at, Required::OnCurve);
         let (mut low, mut high) = (read(first..end)?, read(n + first..n + end)?);
-        Batched::<E::Group1>::new(Instructions::Best, watch).butterflies(&mut high, &mut low);
+        Batched::<E::Group1>::new(watch).butterflies(&mut high, &mut low);
         hash.add(&low);
     }
     if n - 1 > PIECE {
@@ -255,7 +254,7 @@ impl<F: PrimeField> Unreduced<F> {
 mod tests {
     use super::*;
     use ark_ec::CurveGroup;
-    use ark_ff::UniformRand;
+    use zkpnet_algebra::random::Sample;
     use zkpnet_groth16_core::points::{to_be, write_zkey};
 
     /// What snarkjs 0.7.6 computes for a point and the bytes after the powers of tau in a file with
@@ -309,9 +308,9 @@ mod tests {
 
     #[test]
     fn points_are_subtracted_as_usual() {
-        let mut rng = rand_core::OsRng;
+        let mut rng = rand_core::UnwrapErr(getrandom::SysRng);
         for _ in 0..20 {
-            let [a, b] = [(); 2].map(|()| ark_bn254::G1Affine::rand(&mut rng));
+            let [a, b] = [(); 2].map(|()| ark_bn254::G1Affine::sample(&mut rng));
             let mut bytes = Vec::new();
             write_zkey(&a, &mut bytes);
             assert_eq!(difference(&bytes, &b), (a - b).into_affine());

@@ -7,7 +7,6 @@
 
 use std::ops::Range;
 
-use zkpnet_algebra::Instructions;
 use zkpnet_algebra::curve::Affine;
 use zkpnet_algebra::msm::{Term, integer_from_bytes};
 use zkpnet_circom::PowersList as List;
@@ -81,8 +80,7 @@ impl Columns<'_, '_, '_> {
     ) -> Result<Window<C>, SetupError> {
         let Self { source, ptau, domain, required, watch } = self;
         let (mut sums, mut counted) = (vec![Affine::INFINITY; wires.len()], 0);
-        let (batched, all_rows) =
-            (Batched::<C>::new(Instructions::Best, *watch), source.header().rows());
+        let (batched, all_rows) = (Batched::<C>::new(*watch), source.header().rows());
         let mut add = |batch: &mut Batch| -> Result<(), SetupError> {
             let mut all = Vec::new();
             for (list, terms) in factors.iter().flatten().zip(&mut batch.terms) {

@@ -4,8 +4,10 @@
 //! L, which depend on C. Everything else is compared with the powers of tau.
 
 use ark_ec::AffineRepr;
-use ark_ff::{AdditiveGroup, UniformRand};
-use rand_core::OsRng;
+use ark_ff::AdditiveGroup;
+use getrandom::SysRng;
+use rand_core::UnwrapErr;
+use zkpnet_algebra::random::Sample;
 use zkpnet_circom::{Artifact, CurveMismatch, FormatError, Part, PowersList as List, ZkeyHeader};
 use zkpnet_groth16_core::curves::{Engine, VerifyingKey, integer, same_ratio};
 use zkpnet_groth16_core::lists::{ShortFactors, msm, read_list};
@@ -128,7 +130,8 @@ fn follows_from_matrix<E: Engine>(
     watch: Watch<'_>,
 ) -> Result<bool, SetupError> {
     let domain = file.header().domain as usize;
-    let weights = Weights::new(E::ScalarField::rand(&mut OsRng), file.header().wires as usize);
+    let weights =
+        Weights::new(E::ScalarField::sample(&mut UnwrapErr(SysRng)), file.header().wires as usize);
     let mut expected = E::G1::ZERO;
     for start in (0..domain).step_by(ROWS_AT_ONCE) {
         let mut rows = vec![E::ScalarField::ZERO; ROWS_AT_ONCE.min(domain - start)];

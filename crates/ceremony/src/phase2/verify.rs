@@ -7,9 +7,11 @@ use std::any::Any;
 
 use ark_ec::AffineRepr;
 use ark_ec::pairing::PairingOutput;
-use ark_ff::{AdditiveGroup, UniformRand};
-use rand_core::OsRng;
+use ark_ff::AdditiveGroup;
+use getrandom::SysRng;
+use rand_core::UnwrapErr;
 use zkpnet_algebra::field::Integer;
+use zkpnet_algebra::random::Sample;
 use zkpnet_circom::{Part, ZkeyHeader};
 use zkpnet_groth16_core::PointChecks;
 use zkpnet_groth16_core::curves::{Engine, VerifyingKey, integer, pairing, same_ratio};
@@ -115,7 +117,7 @@ impl<E: Engine> Quotient<E> {
         ptau: &mut PowersFile<'_>,
         watch: Watch<'_>,
     ) -> Result<Self, SetupError> {
-        let x = E::ScalarField::rand(&mut OsRng);
+        let x = E::ScalarField::sample(&mut UnwrapErr(SysRng));
         Ok(Self { x, sums: powers.check(ptau, x, watch)? })
     }
 

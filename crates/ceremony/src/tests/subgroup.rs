@@ -3,7 +3,6 @@
 use ark_bn254::{Fq, Fq2, Fr, G2Affine, g2};
 use ark_ec::{AffineRepr, CurveConfig, CurveGroup, PrimeGroup};
 use ark_ff::{PrimeField, Zero};
-use zkpnet_algebra::Instructions;
 use zkpnet_algebra::curve::bn254::G2;
 use zkpnet_algebra::msm::{Factors, MsmCurve as _};
 use zkpnet_circom::{Curve, Part, PowersList as List};
@@ -60,7 +59,7 @@ fn a_window_shows_a_point_that_the_total_hides() {
     for len in [300, 200_000] {
         let (mut points, mut scalars) = (vec![G2Affine::generator(); len], vec![[0; 4]; len]);
         (points[0], scalars[0][0]) = (of_small_order(), ORDER);
-        let mut chunk = G2::backend(Instructions::Best).chunked_msm(len);
+        let mut chunk = G2::best_backend().chunked_msm(len);
         points.iter().for_each(|point| chunk.push(&G2::coordinates_from_ark(point)));
         let sums = chunk.msm(&Factors::new(scalars));
         assert!(sums.total.is_infinity() && sums.windows.iter().any(|sum| !sum.is_infinity()));
@@ -71,7 +70,7 @@ fn a_window_shows_a_point_that_the_total_hides() {
 fn pieces_share_their_factors_also_if_they_are_short_or_have_gaps() {
     let scalars: Vec<_> = ShortFactors::random().iter().take(300).collect();
     let (factors, mut chunk) =
-        (Factors::new(scalars.clone()), G2::backend(Instructions::Best).chunked_msm(scalars.len()));
+        (Factors::new(scalars.clone()), G2::best_backend().chunked_msm(scalars.len()));
     // The first multiple of the generator, and the length. Zero gives points at infinity.
     for (first, len) in [(0, 300), (1, 300), (2, 300), (0, 300), (1, 299), (0, 1), (3, 300)] {
         let mut total = Fr::zero();

@@ -7,7 +7,8 @@ use std::path::PathBuf;
 use ark_bls12_381::Bls12_381;
 use ark_bn254::Bn254;
 use ark_ec::{AffineRepr, CurveGroup};
-use ark_ff::{Field, UniformRand};
+use ark_ff::Field;
+use zkpnet_algebra::random::Sample;
 use zkpnet_circom::{Curve, Part, R1cs};
 use zkpnet_groth16_core::curves::{Engine, VerifyingKey};
 use zkpnet_groth16_core::domain::psi;
@@ -140,7 +141,7 @@ fn points<E: Engine>([alpha, beta, gamma, delta]: [E::ScalarField; 4]) -> Verify
 
 fn small_secrets_on<E: Engine>() {
     let mut rng = rng();
-    let [a, b, g, d] = [(); 4].map(|()| E::ScalarField::rand(&mut rng));
+    let [a, b, g, d] = [(); 4].map(|()| E::ScalarField::sample(&mut rng));
     let n = |number: i64| E::ScalarField::from(number);
     let refused = |secrets| {
         check_key(&points::<E>(secrets), TestKeys::Allow).unwrap();
@@ -211,7 +212,7 @@ fn record<E: Engine>(mut delta: E::ScalarField, factors: &[(E::ScalarField, bool
 
 fn records_on<E: Engine>() {
     let mut rng = rng();
-    let [x, y, z] = [(); 3].map(|()| E::ScalarField::rand(&mut rng));
+    let [x, y, z] = [(); 3].map(|()| E::ScalarField::sample(&mut rng));
     let n = |number: i64| E::ScalarField::from(number);
     let (one, beacon, secret) = (n(1), (y, true), (x, false));
     assert_eq!(record::<E>(one, &[secret, beacon, (one, false)]), "Ok(())");
@@ -276,7 +277,7 @@ fn powers_of_tau_with_only_beacons_are_refused() {
 fn other_generators_on<E: Engine>() {
     let (r1cs, witness) = small_circuit(E::CURVE, 0);
     let (mut key, g1, g2) = (own_key(&r1cs), E::G1Affine::BYTES, E::G2Affine::BYTES);
-    let factor = E::ScalarField::rand(&mut rng()).square();
+    let factor = E::ScalarField::sample(&mut rng()).square();
     let end = section(&key, 2).end;
     let lists = [Part::Ic, Part::A, Part::B1, Part::L, Part::H].map(|it| section(&key, it as u32));
     // alpha1 and beta1, and delta1.

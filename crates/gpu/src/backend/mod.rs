@@ -14,8 +14,8 @@ use std::time::Duration;
 
 use zkpnet_circom::Witness;
 use zkpnet_groth16_core::Job;
+use zkpnet_groth16_core::Prover;
 use zkpnet_groth16_core::backend::{Backend, Sums};
-use zkpnet_groth16_core::plain_key::PlainKey;
 
 use self::key::Key;
 pub use self::program::Program;
@@ -115,8 +115,9 @@ impl Drop for Borrowed<'_> {
 
 impl Resident {
     /// Copies a key to the device, and reserves the memory for one proof.
-    pub fn new(program: &Arc<Program>, key: &PlainKey<'_>) -> Result<Self, DeviceError> {
-        let key = Key::upload(program, key)?;
+    pub fn new(program: &Arc<Program>, prover: &Prover) -> Result<Self, DeviceError> {
+        let key = prover.plain_key().ok_or(DeviceError::KeyFormat)?;
+        let key = Key::upload(program, &key)?;
         let workspaces = Workspaces { idle: vec![Workspace::new(&key)?], count: 1 };
         Ok(Self { workspaces: Mutex::new(workspaces), returned: Condvar::new(), key })
     }

@@ -216,7 +216,7 @@ impl Card {
         }
         loop {
             let program = self.tested_program(&mut programs, prover.curve());
-            match program.and_then(|program| Resident::new(&program, &prover.plain_key())) {
+            match program.and_then(|program| Resident::new(&program, prover)) {
                 Ok(resident) => {
                     return Ok(Arc::clone(
                         &lock(&self.state).keys.push_mut((id, Arc::new(resident))).1,

@@ -4,7 +4,6 @@
 //! circuit keeps its key for the CPU, so it can take over any proof at once.
 
 mod card;
-mod choice;
 mod offload;
 
 use std::fmt;
@@ -15,12 +14,12 @@ use zkpnet_circom::Curve;
 
 use self::card::Pause;
 pub use self::card::{Card, Health, take_time};
-pub use self::choice::{Choice, ChoiceError};
 pub use self::offload::{Fallback, Offload, Size};
 use crate::backend::Tuning;
 use crate::device::DeviceError;
 use crate::driver::{Cuda, Driver, OpenError};
 use crate::threads::{apart, lock};
+pub use zkpnet_system::device_choice::{Choice, ChoiceError};
 
 /// The longest wait for a start, which includes compiling the kernels. It ends before a worker
 /// without progress loses its tasks.

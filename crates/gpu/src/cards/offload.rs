@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use rand_core::CryptoRngCore;
+use rand_core::CryptoRng;
 use zkpnet_circom::{Curve, Witness, ZkeyHeader};
 use zkpnet_groth16_core::backend::Backend as _;
 use zkpnet_groth16_core::{Job, PhaseTimes, Proof, Prover};
@@ -32,6 +32,11 @@ pub struct Size {
 impl Size {
     pub const fn of(key: &ZkeyHeader) -> Self {
         Self { curve: key.curve, wires: key.wires, domain: key.domain }
+    }
+
+    pub fn of_loaded(prover: &Prover) -> Self {
+        let shape = prover.shape();
+        Self { curve: prover.curve(), wires: shape.wires as u32, domain: shape.domain as u32 }
     }
 
     /// An estimate of a proof's time on the current pool. It lies between that of a witness of bits
@@ -87,7 +92,7 @@ impl Offload {
     ///
     /// # Errors
     /// If the CPU is faster, or if no card has made a valid proof.
-    pub fn prove<R: CryptoRngCore + Send>(
+    pub fn prove<R: CryptoRng + Send>(
         &self,
         prover: &Prover,
         witness: &Witness,
@@ -109,14 +114,14 @@ impl Offload {
         let (sums, mut rng) = rayon::join(|| resident.sums(witness, job), blinding);
         drop((resident, running));
         let sums = sums.map_err(|failure| self.failed(position, failure))?;
-        let proof = prover.finish(&sums, witness, &mut rng);
+        let proof = prover.finish(&sums, witness, &mut rng, job.clock);
         let proof = proof.ok_or_else(|| self.failed(position, Failure::Rejected))?;
         let mut history = lock(&self.history);
         history.proofs_on_cards += 1;
         keep_shortest(&mut history.on_card, began.elapsed());
         drop(history);
         (self.cards.report)(&Event::Proved { card, is_first: card.count_proof() });
-        Ok((proof, sums.times))
+        Ok(proof)
     }
 
     /// Runs the CPU's proof, and learns from it.

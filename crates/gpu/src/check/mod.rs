@@ -61,7 +61,7 @@ pub fn self_test(program: &Arc<Program>) -> Result<(), CheckError> {
     let stop = Stop::new();
     let job = Job::new(&stop, &|| Duration::ZERO);
     let expected = prover.sums(&circuit.witness, job).map_err(SetupError::from)?;
-    let found = Resident::new(program, &prover.plain_key())?.sums(&circuit.witness, job)?;
+    let found = Resident::new(program, &prover)?.sums(&circuit.witness, job)?;
     if found.points[..] == expected.points[..] {
         Ok(())
     } else {
@@ -86,13 +86,13 @@ pub fn compare(
         Ok(())
     })?;
     let began = Instant::now();
-    let resident = Resident::new(program, &prover.plain_key())?;
+    let resident = Resident::new(program, prover)?;
     let upload = began.elapsed();
     let prove = |profile: Option<&mut Profile>| {
         let sums = resident.profiled_sums(witness, job, profile)?;
         let began = Instant::now();
-        match prover.finish(&sums, witness, &mut blinding()) {
-            Some(proof) if Some(&proof) == expected.as_ref() => Ok(began.elapsed()),
+        match prover.finish(&sums, witness, &mut blinding(), &|| Duration::ZERO) {
+            Some((proof, _)) if Some(&proof) == expected.as_ref() => Ok(began.elapsed()),
             _ => Err(CheckError::from(DeviceError::WrongResult)),
         }
     };

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use num_bigint::BigUint;
-use rand_core::RngCore;
+use rand_core::Rng;
 use zkpnet_circom::{Curve, Matrix, Part, R1cs, Term, Witness};
 use zkpnet_gpu::backend::{Failure, Program, Resident, Tuning};
 use zkpnet_gpu::check::{DenseCircuit, check_operations, compare};
@@ -35,7 +35,7 @@ impl Bench {
 
     /// One resident key serves all witnesses, so none may see what another has left.
     fn assert_equal_sums(&self, prover: &Prover, witnesses: &[&Witness]) {
-        let resident = Resident::new(&self.program, &prover.plain_key()).unwrap();
+        let resident = Resident::new(&self.program, prover).unwrap();
         for (index, witness) in witnesses.iter().enumerate() {
             let expected = sums(prover, witness).unwrap();
             assert_eq!(sums(&resident, witness), Ok(expected), "witness {index}");
@@ -198,8 +198,7 @@ fn equal_opposite_and_infinite_points_are_added_rightly() {
 fn a_wrong_witness_is_rejected_and_wiped() {
     let (r1cs, witness) = small_circuit(Curve::Bn254, 0);
     let bench = Bench::new(Curve::Bn254, TINY);
-    let resident =
-        Resident::new(&bench.program, &load(Some(&r1cs), &own_key(&r1cs)).plain_key()).unwrap();
+    let resident = Resident::new(&bench.program, &load(Some(&r1cs), &own_key(&r1cs))).unwrap();
     let mut values = witness.values().to_vec();
     values[1][0] += 1;
     let too_short = Witness::new(Curve::Bn254, values[..4].to_vec()).unwrap();

@@ -6,7 +6,7 @@ mod bn254;
 use ark_ec::pairing::{Pairing, PairingOutput};
 use ark_ec::{AffineRepr, CurveGroup};
 use ark_ff::{PrimeField, Zero};
-use rand_core::{CryptoRng, RngCore};
+use rand_core::CryptoRng;
 use zkpnet_algebra::curve::Affine;
 use zkpnet_algebra::field::Integer;
 use zkpnet_algebra::groups::{Groups, Point1, Point2};
@@ -119,7 +119,7 @@ pub trait PreparedVerifyingKey<E: Pairing>: Sized + Send + Sync {
     fn verify_batch(
         &self,
         claims: Vec<(Proof<E>, Vec<E::ScalarField>)>,
-        rng: &mut (impl RngCore + CryptoRng),
+        rng: &mut impl CryptoRng,
     ) -> Vec<bool>;
 }
 

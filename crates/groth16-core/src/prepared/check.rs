@@ -12,11 +12,13 @@
 //! only be right for such values, because every valid witness has them.
 
 use ark_ec::AffineRepr;
-use ark_ff::{AdditiveGroup, Field, UniformRand};
-use rand_core::OsRng;
+use ark_ff::{AdditiveGroup, Field};
+use getrandom::SysRng;
+use rand_core::UnwrapErr;
 use zkpnet_algebra::Instructions;
 use zkpnet_algebra::field::Integer;
 use zkpnet_algebra::ntt::Scalar;
+use zkpnet_algebra::random::Sample;
 use zkpnet_circom::{FormatError, Part, Preparation, PreparedPart, Section, ZkeyHeader};
 
 use crate::curves::{Engine, integer};
@@ -57,7 +59,8 @@ pub fn check<E: Engine>(
         return Err(LoadError::PreparedWithConstraints);
     }
     let ZkeyHeader { wires, public_signals, domain: size, .. } = *file.header();
-    let random = |len: u32| Weights::new(E::ScalarField::rand(&mut OsRng), len as usize + 1);
+    let random =
+        |len: u32| Weights::new(E::ScalarField::sample(&mut UnwrapErr(SysRng)), len as usize + 1);
     let mut values = Wires { free: random(wires), defined: Defined::default() };
     if let Some(source) = source.as_deref_mut().filter(|_| preparation.has_c) {
         let definitions = Definitions::find(source, watch)?;

@@ -7,12 +7,14 @@ use std::io::{self, Read, Seek, Write};
 use ark_bls12_381::Bls12_381;
 use ark_bn254::Bn254;
 use ark_ec::{AffineRepr, CurveGroup};
-use ark_ff::{AdditiveGroup, Field, UniformRand};
-use rand_core::OsRng;
+use ark_ff::{AdditiveGroup, Field};
+use getrandom::SysRng;
+use rand_core::UnwrapErr;
 use zkpnet_algebra::Instructions;
 use zkpnet_algebra::curve::{Affine, Curve as Group};
 use zkpnet_algebra::msm::{Term, integer_to_bytes};
 use zkpnet_algebra::ntt::{CYCLIC, NEGACYCLIC, Scalar};
+use zkpnet_algebra::random::Sample;
 use zkpnet_circom::{Curve, Part, Preparation, R1cs, Zkey};
 
 use super::transposed::Transposed;
@@ -206,7 +208,7 @@ impl<E: Engine> Converter<'_, E> {
             self.fold(&mut wires, 0, first_wire, &self.of_constants(&constants[1], &rows)?)?;
         }
         // With these values, only a row that is zero for every witness is zero.
-        let (one, ratio) = (E::ScalarField::ONE, E::ScalarField::rand(&mut OsRng));
+        let (one, ratio) = (E::ScalarField::ONE, E::ScalarField::sample(&mut UnwrapErr(SysRng)));
         let values = geometric(one, ratio).take(wires.len());
         let values: Vec<_> = values.map(|value| integer_to_bytes(&integer(value))).collect();
         let [a, b, c] = self.constraints.unchecked_rows(&self.domain, &values, [folds_a, folds_b]);

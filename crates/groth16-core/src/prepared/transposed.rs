@@ -20,7 +20,11 @@ pub(crate) struct Transposed<'a, E: Engine> {
 
 impl<'a, E: Engine> Transposed<'a, E> {
     pub(super) fn new(log: u32, instructions: Instructions, watch: Watch<'a>) -> Self {
-        Self { log, roots: Twiddles::new(log), batched: Batched::new(instructions, watch) }
+        Self {
+            log,
+            roots: Twiddles::new(log),
+            batched: Batched::with_instructions(instructions, watch),
+        }
     }
 
     /// What one NTT counts as progress.

@@ -9,9 +9,11 @@
 
 use ark_ec::{AffineRepr, CurveGroup};
 use ark_ff::AdditiveGroup;
-use rand_core::OsRng;
+use getrandom::SysRng;
+use rand_core::UnwrapErr;
 use zkpnet_algebra::msm::BASES_MAX;
 use zkpnet_algebra::ntt::Scalar;
+use zkpnet_algebra::random::Sample;
 use zkpnet_circom::{AnyFile, Part, R1csHeader, Zkey, ZkeyHeader};
 
 use super::coefficients;
@@ -83,7 +85,7 @@ struct Fingerprint<F> {
 
 impl<F: Element> Fingerprint<F> {
     fn new(key: &ZkeyHeader) -> Self {
-        let weights = |len: u32| Weights::new(F::rand(&mut OsRng), len as usize);
+        let weights = |len: u32| Weights::new(F::sample(&mut UnwrapErr(SysRng)), len as usize);
         Self { rows: weights(key.domain), wires: weights(key.wires), sums: [F::ZERO; 3] }
     }
 

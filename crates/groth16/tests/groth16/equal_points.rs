@@ -1,6 +1,7 @@
 //! Keys in which several wires have equal or opposite points.
 
 use ark_ff::{BigInteger, PrimeField};
+use zkpnet_algebra::random::Sample;
 use zkpnet_circom::{Curve, Matrix, R1cs, Term, Witness};
 use zkpnet_groth16_core::{PointChecks, Prover, Stop};
 use zkpnet_test_keys::{open, own_key, rng};
@@ -36,7 +37,7 @@ fn circuit<F: PrimeField>(curve: Curve, factors: [i64; 3]) -> R1cs {
 fn prove<F: PrimeField>(curve: Curve, factors: [i64; 3]) -> u64 {
     let r1cs = circuit::<F>(curve, factors);
     let prover = Prover::load(&r1cs, open(&own_key(&r1cs)), PointChecks::Full).unwrap();
-    let choices = [F::ZERO, F::ONE, -F::ONE, F::rand(&mut rng())];
+    let choices = [F::ZERO, F::ONE, -F::ONE, F::sample(&mut rng())];
     for c in choices {
         let mut values = vec![F::ONE];
         for row in 0..ROWS as usize {

@@ -10,8 +10,9 @@ use std::path::PathBuf;
 use ark_ec::{CurveConfig, CurveGroup};
 use ark_ff::{Field, PrimeField};
 use rand_chacha::ChaCha20Rng;
-use rand_core::{RngCore, SeedableRng};
+use rand_core::{Rng, SeedableRng};
 use zkpnet_algebra::curve::bls12_381::{G1, G2};
+use zkpnet_algebra::random::Sample;
 use zkpnet_circom::{Curve, Matrix, R1cs, Term, Witness, Zkey};
 use zkpnet_groth16_core::curves::ArkBridge;
 use zkpnet_groth16_core::points::{Element, Point};
@@ -102,9 +103,9 @@ pub fn mixed_circuit(curve: Curve, rows: usize) -> (R1cs, Witness) {
 
 fn mixed<F: Element>(curve: Curve, rows: usize) -> (R1cs, Witness) {
     let mut rng = rng();
-    let large = F::rand(&mut rng);
+    let large = F::sample(&mut rng);
     let coefficients = [F::ONE, -F::ONE, F::from(2u64), F::from(1u128 << 100), large, F::ZERO];
-    let mut values = vec![F::ONE, F::ZERO, F::ONE, F::rand(&mut rng)];
+    let mut values = vec![F::ONE, F::ZERO, F::ONE, F::sample(&mut rng)];
     let mut matrices = [(); 3].map(|()| Matrix::default());
     for _ in 0..rows {
         let [a, b, mut c] = [(); 3].map(|()| {

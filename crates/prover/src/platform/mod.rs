@@ -7,11 +7,15 @@
 #[cfg_attr(target_arch = "wasm32", path = "wasm32.rs")]
 mod target;
 
+#[cfg_attr(not(all(feature = "built-in", not(target_arch = "wasm32"))), path = "no_built_in.rs")]
+mod built_in;
+
 #[cfg(not(target_arch = "wasm32"))]
 mod gpu;
 #[cfg(not(target_arch = "wasm32"))]
 mod tables;
 
+pub(crate) use self::built_in::{BuiltIn, BuiltInError};
 #[cfg(not(target_arch = "wasm32"))]
 pub use self::gpu::cards;
 pub(crate) use self::target::*;

@@ -6,6 +6,7 @@
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError, Weak};
 
 use zkpnet_groth16_core::Prover;
+use zkpnet_groth16_core::tables::{Coverage, PROOFS_TO_EARN};
 
 /// The most bytes of all tables together. This is a worker's default.
 const TABLES_BYTES_MAX: u64 = 512 << 20;
@@ -86,13 +87,14 @@ impl Tables {
         self.wait_until_idle();
         let bytes_max = self.room_for(prover);
         // Rust would end the process if the system refused the memory, as under `ulimit -v`.
-        let bytes = prover.gaining_tables_bytes(bytes_max);
+        let bytes = prover.tables().planned_bytes(Coverage::Gaining, bytes_max);
         let is_granted = || Vec::<u8>::new().try_reserve_exact(2 * bytes as usize).is_ok();
         if bytes > 0
             && is_granted()
             && let Ok(pool) = rayon::ThreadPoolBuilder::new().num_threads(1).build()
         {
-            pool.install(|| prover.make_gaining_tables(bytes_max, &|| self.wait_until_idle()));
+            let pause = || self.wait_until_idle();
+            pool.install(|| prover.tables().make(Coverage::Gaining, bytes_max, &pause));
         }
         // An eviction may have taken the first tables. The key then earns all of them again.
         if prover.tables_bytes() < bytes {
@@ -142,9 +144,7 @@ impl State {
         let Some(place) = self.keys.iter().position(is_own) else { return false };
         let mut key = self.keys.remove(place);
         key.proofs += 1;
-        let is_due = key.proofs >= Prover::PROOFS_BEFORE_TABLES
-            && !self.is_making
-            && prover.tables_bytes() == 0;
+        let is_due = key.proofs >= PROOFS_TO_EARN && !self.is_making && prover.tables_bytes() == 0;
         if is_due {
             key.proofs = 0;
             key.is_managed = true;

@@ -1,9 +1,8 @@
-//! WebAssembly, where reading a clock would panic, and where no built-in circuit exists.
+//! WebAssembly, where reading a clock would panic.
 
 use std::time::Duration;
 
-use zeroize::Zeroizing;
-use zkpnet_circom::{R1cs, Witness, ZkeyHeader};
+use zkpnet_circom::{Witness, ZkeyHeader};
 use zkpnet_groth16_core::{Job, PhaseTimes, Proof, Prover};
 
 use crate::files::LoadError;
@@ -84,34 +83,5 @@ impl Offload {
         prove: impl FnOnce(Job<'_>) -> Result<T, E>,
     ) -> Result<T, E> {
         prove(job)
-    }
-}
-
-pub(crate) enum BuiltIn {}
-
-impl BuiltIn {
-    pub(crate) const fn from_generator(_: &[u8]) -> Option<Self> {
-        None
-    }
-
-    pub(crate) fn r1cs(&self) -> Option<R1cs> {
-        match *self {}
-    }
-
-    pub(crate) fn witness(&self, _: &str) -> Result<Witness, BuiltInError> {
-        match *self {}
-    }
-
-    pub(crate) fn reduced(&self, _: &str) -> Result<Option<Zeroizing<String>>, BuiltInError> {
-        match *self {}
-    }
-}
-
-#[derive(Debug, thiserror::Error)]
-pub enum BuiltInError {}
-
-impl BuiltInError {
-    pub(crate) fn input(&self) -> Option<&str> {
-        match *self {}
     }
 }

@@ -355,15 +355,11 @@ pub struct Proven {
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Failed {
-    /// One of the first six kinds, which every coordinator knows.
     #[prost(enumeration = "FailureKind", tag = "1")]
     pub kind: i32,
     /// Never contains any part of the input.
     #[prost(string, tag = "2")]
     pub message: ::prost::alloc::string::String,
-    /// Replaces `kind` if the coordinator knows it.
-    #[prost(enumeration = "FailureKind", tag = "3")]
-    pub exact_kind: i32,
     /// Sent with a failure that blames the input or the circuit.
     #[prost(message, optional, tag = "4")]
     pub self_test: ::core::option::Option<SelfTest>,
@@ -519,7 +515,7 @@ pub struct FetchKeyRequest {
     /// Whether the content at such a URL did not have the digest.
     #[prost(bool, tag = "31")]
     pub url_had_other_content: bool,
-    /// Whether the worker reads a key in bellman's format that is not in a bundle.
+    /// Always true. Without it, 009496f6 sends a key in bellman's format in a bundle.
     #[prost(bool, tag = "32")]
     pub accepts_bare_key: bool,
 }

@@ -33,7 +33,7 @@ impl Accounts<'_> {
         quota: Quota,
         change: SettingsChange,
     ) -> Result<TenantId, RequestError> {
-        self.check_change(change, TenantSettings::default()).await?;
+        self.check_change(change, TenantSettings::default())?;
         let add = Command::AddTenant { name, quota, at: self.raft.now() };
         let Reply::TenantAdded(tenant) = propose(self.raft, add).await? else {
             return Err(TaskError::Internal("the ledger returned no tenant".into()).into());
@@ -50,8 +50,7 @@ impl Accounts<'_> {
         change: SettingsChange,
     ) -> Result<TenantId, RequestError> {
         let tenant = self.tenant_named(Some(name)).await?.id;
-        self.check_change(change, self.raft.with_ledger(|ledger| ledger.settings_of(tenant)))
-            .await?;
+        self.check_change(change, self.raft.with_ledger(|ledger| ledger.settings_of(tenant)))?;
         self.propose_change(tenant, change).await?;
         if let Some(quota) = quota {
             propose(self.raft, Command::SetQuota { tenant, quota }).await?;
@@ -59,15 +58,11 @@ impl Accounts<'_> {
         Ok(tenant)
     }
 
-    async fn check_change(
+    fn check_change(
         &self,
         change: SettingsChange,
         old: TenantSettings,
     ) -> Result<(), RequestError> {
-        if change != SettingsChange::default() && !self.raft.is_upgraded().await {
-            let reason = "not all coordinators run a version that has these settings of tenants";
-            return Err(TaskError::Unavailable(reason.to_owned()).into());
-        }
         let own = change.applied_to(old).retention;
         let policy = self.raft.with_ledger(|ledger| ledger.policy().clone());
         let min_ms = own.min_ms.unwrap_or(policy.retention_min_ms);

@@ -5,7 +5,8 @@ use crate::coordinator::raft_node::RaftNodeHandle;
 use crate::coordinator::request_error::RequestError;
 use crate::coordinator::tasks::TaskError;
 use crate::coordinator::webhooks::{NewSecret, WebhooksHandle};
-use rand_core::{OsRng, RngCore as _};
+use getrandom::SysRng;
+use rand_core::{Rng as _, UnwrapErr};
 use sha2::{Digest as _, Sha256};
 use zeroize::Zeroizing;
 use zkpnet_ledger::{
@@ -39,7 +40,8 @@ impl TenantWebhooks<'_> {
         key: Option<&IdempotencyKey>,
     ) -> Result<AddedWebhook, RequestError> {
         self.webhooks.check_url(&url).map_err(|reason| RequestError::invalid("url", reason))?;
-        let id = WebhookId(key.map_or_else(|| OsRng.next_u64(), |key| self.number_of(key)));
+        let id =
+            WebhookId(key.map_or_else(|| UnwrapErr(SysRng).next_u64(), |key| self.number_of(key)));
         let NewSecret { text, sealed } = self.new_secret(id)?;
         let webhook = Webhook {
             id,
@@ -51,7 +53,11 @@ impl TenantWebhooks<'_> {
             is_disabled: false,
             dropped: 0,
         };
-        match self.change(self.addition(webhook.clone(), filter).await?).await {
+        let addition = match *filter == TaskFilter::default() {
+            true => WebhookCommand::Add(webhook.clone()),
+            false => WebhookCommand::AddFiltered(webhook.clone(), filter.clone()),
+        };
+        match self.change(addition).await {
             Ok(_) => Ok(AddedWebhook { webhook, secret: text, is_replay: false }),
             Err(error @ RequestError::Rejected(_)) => {
                 let first =
@@ -60,21 +66,6 @@ impl TenantWebhooks<'_> {
             }
             Err(error) => Err(error),
         }
-    }
-
-    async fn addition(
-        &self,
-        webhook: Webhook,
-        filter: &TaskFilter,
-    ) -> Result<WebhookCommand, TaskError> {
-        if *filter == TaskFilter::default() {
-            return Ok(WebhookCommand::Add(webhook));
-        }
-        if !self.raft.is_upgraded().await {
-            let reason = "not all coordinators run a version that filters webhooks";
-            return Err(TaskError::Unavailable(reason.to_owned()));
-        }
-        Ok(WebhookCommand::AddFiltered(webhook, filter.clone()))
     }
 
     /// The default filter admits all tasks.

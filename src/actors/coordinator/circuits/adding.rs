@@ -47,12 +47,6 @@ impl CircuitService {
     ) -> Result<Step<UserCircuitView>, CircuitError> {
         self.require_leader().await?;
         self.require_wanted_key(&new, &options)?;
-        // A coordinator that is not upgraded yet would ignore the list when it leads.
-        if options.inputs.is_some() && new.sym.is_none() && !self.raft.is_upgraded().await {
-            let reason = "a list of inputs without a .sym needs version 9 of the ledger's rules: \
-                          upgrade all coordinators, and check `raft.ledger_rules_max`";
-            return Err(CircuitError::Conflict(reason.to_owned()));
-        }
         let choices = options.choices.clone();
         let step = self.follow(Request::Circuit(new, options), wait).await?;
         // If the circuit had these files already, no addition has stored the choices.

@@ -7,14 +7,13 @@
 use super::checker::{CheckedInputs, Checker};
 use super::costs::SLOW;
 use super::plan::{Plan, USE_WORKERS};
-use super::views::details;
-use super::{CircuitError, CircuitService, big_endian};
+use super::{CircuitError, CircuitService};
 use crate::runtime::{JobError, Party, StopOnDrop};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use zeroize::Zeroizing;
 use zkpnet_base::telemetry::cores;
-use zkpnet_ledger::{CheckInputs, Checked, CircuitId, Digest, KeyId, Ledger, TaskId, TaskOptions};
+use zkpnet_ledger::{CheckInputs, Checked, CircuitId, KeyId, TaskOptions};
 use zkpnet_proof::Stop;
 use zkpnet_proof::circom::{WitnessError, is_witness};
 use zkpnet_sealing::InputDigest;
@@ -181,49 +180,6 @@ impl CircuitService {
     ) -> Result<InputDigest, CircuitError> {
         let hash = move |inputs: &[u8]| InputDigest::of_inputs(inputs, &options);
         Ok(self.quickly(client.party, inputs, hash).await?)
-    }
-
-    /// The public signals of inputs that should repeat an earlier task, as its own version of the
-    /// circuit reads them. `None` if they do not fit that version. Until the cluster is upgraded,
-    /// nothing else can be compared.
-    pub(crate) async fn signals_of_retry(
-        &self,
-        client: WaitingClient,
-        earlier: TaskId,
-        id: &CircuitId,
-        inputs: &SharedInputs,
-    ) -> Result<Option<Vec<Digest>>, CircuitError> {
-        let read = |ledger: &Ledger| {
-            let task = ledger.task(earlier).filter(|task| task.circuit == *id)?;
-            let circuit = ledger.circuit_of(task)?;
-            let is_current = ledger.user_circuit(&circuit.id) == Some(circuit);
-            Some((circuit.clone(), is_current, task.checked != Some(Checked::Form)))
-        };
-        let found = self.raft.with_ledger(read);
-        let Some((details, (circuit, is_current, had_outputs))) =
-            found.and_then(|it| Some((details(&it.0)?, it)))
-        else {
-            return Ok(Some(Vec::new()));
-        };
-        let (all, has_generator) =
-            (details.description.public_signals, circuit.generator.is_some());
-        let form = move |inputs: &[u8]| details.public_inputs(inputs, has_generator);
-        let known = self.quickly(client.party, inputs, form).await?;
-        // Only the outputs may tell other private inputs apart.
-        let is_enough = known.as_ref().is_ok_and(|it| it.len() >= all as usize || !had_outputs);
-        if is_current && !is_enough {
-            match self.check_for(client, &circuit.id, inputs).await {
-                Ok((checked, _)) => return Ok(Some(checked.public_inputs)),
-                Err(error @ CircuitError::Inputs { .. }) => return Err(error),
-                // A retry must find its task even now, so the public inputs alone decide.
-                Err(_) => {}
-            }
-        }
-        Ok(match known {
-            Ok(known) => Some(known.iter().map(big_endian).collect()),
-            Err(WitnessError::NoGenerator) => Some(Vec::new()),
-            Err(_) => None,
-        })
     }
 }
 

@@ -65,7 +65,7 @@ use zkpnet_ledger::{
     Circuit, CircuitId, Command, Digest, FileRef, LimitedResource, Rejection, UserCircuit,
 };
 use zkpnet_proof::circom::{CircuitPaths, Sources};
-use zkpnet_proof::{AnyVerifyingKey, KeyOrigin, catalog};
+use zkpnet_proof::{KeyOrigin, VerifyingKey, catalog};
 use zkpnet_raft::ProposeError;
 use zkpnet_store::Store;
 use zkpnet_witness::CodeCache;
@@ -256,7 +256,7 @@ pub fn registration(
     verifier: &zkpnet_groth16::circom::Verifier,
     origin: KeyOrigin,
 ) -> Circuit {
-    let verifying_key_bytes = AnyVerifyingKey::bytes_of(verifier);
+    let verifying_key_bytes = VerifyingKey::bytes_of(verifier);
     Circuit {
         id: id.clone(),
         constraint_digest: constraints,

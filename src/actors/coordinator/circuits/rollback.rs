@@ -24,10 +24,6 @@ impl CircuitService {
     /// Says why the circuit cannot go back to that version.
     pub async fn roll_back(&self, request: &GoBack) -> Result<(), CircuitError> {
         self.require_leader().await?;
-        if !self.raft.is_upgraded().await {
-            let reason = "not all coordinators run a version that keeps circuits' earlier versions";
-            return Err(CircuitError::Conflict(reason.to_owned()));
-        }
         let judged =
             self.raft.query(|ledger| self.judge(ledger, request), Consistency::Linearizable);
         let judged = judged.await.map_err(|error| CircuitError::TryAgain(error.to_string()))?;

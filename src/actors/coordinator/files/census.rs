@@ -9,9 +9,8 @@ use crate::coordinator::raft_node::Consistency;
 use futures_util::future::join_all;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-use zkpnet_ledger::{BlobId, BlobKind, Digest, Need};
+use zkpnet_ledger::{BlobId, BlobKind, Digest, Need, UsedBlob};
 use zkpnet_raft::NodeId;
-use zkpnet_store::UsedBlob;
 
 /// How long a member may take to list what it lacks.
 const STOCK_LIMIT: Duration = Duration::from_secs(8);

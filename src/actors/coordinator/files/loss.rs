@@ -4,8 +4,8 @@
 use super::blobs::Blobs;
 use super::errors::BlobError;
 use std::collections::BTreeSet;
-use zkpnet_ledger::{BlobCommand, Digest, TaskId};
-use zkpnet_store::{Holding, Store, UsedBlob};
+use zkpnet_ledger::{BlobCommand, Digest, TaskId, UsedBlob};
+use zkpnet_store::{Holding, Store};
 
 /// How many blobs one command names.
 const BLOBS_AT_ONCE: usize = 256;

@@ -8,7 +8,7 @@ use crate::coordinator::raft_node::{Consistency, leading_term};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use zkpnet_ledger::{BlobCommand, BlobId, BlobKind, Digest, Ledger, Need, NeededBlob};
-use zkpnet_store::{Entry, Holding, KeyLayout, Listing, Name, Presence, Store};
+use zkpnet_store::{Entry, Holding, Listing, Name, Presence, Store};
 
 type Needed = BTreeMap<Digest, NeededBlob>;
 
@@ -45,8 +45,7 @@ impl Blobs {
             link.knowledge().is_alone = is_alone;
         }
         let (needed, hindrance) = self.needed_as_far_as_known().await;
-        // Another coordinator with this folder may not be upgraded yet.
-        if is_alone && self.raft.with_ledger(KeyLayout::for_ledger) == KeyLayout::Blob {
+        if is_alone {
             self.convert_keys(&needed).await?;
         }
         let survey = Survey {
@@ -65,7 +64,7 @@ impl Blobs {
         Ok(survey)
     }
 
-    /// Makes blobs of the needed keys that are here only as pairs of files (`KeyLayout::Pair`).
+    /// Makes blobs of the needed keys that are here only as pairs of files.
     async fn convert_keys(&self, needed: &Needed) -> Result<(), BlobError> {
         let keys = needed.values().filter(|blob| blob.id.kind == BlobKind::BellmanKey);
         let keys: Vec<Digest> = keys.map(|blob| blob.id.digest).collect();

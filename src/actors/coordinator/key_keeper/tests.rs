@@ -26,7 +26,16 @@ fn a_key_is_made_in_the_workshop_once_and_elsewhere_if_that_does_nothing() {
         let workshop = Counting { asked: AtomicU32::new(0), does_it };
         let provide = || find_or_make(&store, &workshop, spec, &KeygenProgress::default());
         let made = provide().unwrap();
-        store.put_key(&made, KeyLayout::Pair).unwrap();
+        let mut bytes = Vec::new();
+        made.write(&mut bytes).unwrap();
+        let verifying_key = made.verifying_key().as_bytes();
+        zkpnet_test_support::write_key_pair(
+            folder.path(),
+            spec.name,
+            spec.shape().digest,
+            &bytes,
+            verifying_key,
+        );
         assert_eq!(provide().unwrap().digest(), made.digest(), "it is there");
         assert_eq!(workshop.asked.load(Ordering::Relaxed), 1);
     }

@@ -24,9 +24,7 @@ impl RaftNodeHandle {
     pub(crate) async fn keep_members_recorded(self) {
         let mut status = self.status.clone();
         while status.wait_for(RaftStatus::is_leading).await.is_ok() {
-            if self.is_upgraded().await
-                && let Ok(_alone) = self.member_changes.try_write()
-            {
+            if let Ok(_alone) = self.member_changes.try_write() {
                 self.record_members(None).await;
             }
             tokio::time::sleep(COMPARE_EVERY).await;
@@ -45,11 +43,11 @@ impl RaftNodeHandle {
             (member.id.0, known)
         });
         let members: BTreeMap<u64, KnownMember> = members.collect();
-        let read = |ledger: &Ledger| -> Option<BTreeMap<u64, KnownMember>> {
+        let read = |ledger: &Ledger| -> BTreeMap<u64, KnownMember> {
             let known = ledger.known_members().map(|(number, member)| (number, member.clone()));
-            ledger.is_upgraded().then(|| known.collect())
+            known.collect()
         };
-        let Some(known) = self.with_ledger(read) else { return };
+        let known = self.with_ledger(read);
         for number in members.keys().chain(known.keys()).copied().collect::<BTreeSet<_>>() {
             let member = members.get(&number);
             if member == known.get(&number) || only.is_some_and(|only| only.0 != number) {

@@ -36,8 +36,6 @@ use zkpnet_raft::{
 const PROPOSE_LIMIT: Duration = Duration::from_secs(10);
 /// How long a read waits. This is longer than Raft tries to confirm the leader.
 const READ_LIMIT: Duration = Duration::from_secs(5);
-/// A leader raises the rules within this time after its election, if all members allow it.
-const RAISE_WAIT: Duration = Duration::from_secs(1);
 /// If events were dropped because a subscriber's mailbox was full, the subscriber is told to reread
 /// the state at most this much later.
 const GAP_DELAY: Duration = Duration::from_millis(100);
@@ -242,12 +240,6 @@ impl RaftNodeHandle {
     /// must be fast. It must not call this handle, which could read the ledger again.
     pub fn with_ledger<A>(&self, read: impl FnOnce(&Ledger) -> A) -> A {
         self.service.with_ledger(read)
-    }
-
-    /// [`Ledger::is_upgraded`], after a short wait for a new leader to raise the rules.
-    pub async fn is_upgraded(&self) -> bool {
-        let deadline = std::time::Instant::now() + RAISE_WAIT;
-        zkpnet_raft::until(deadline, || self.with_ledger(Ledger::is_upgraded)).await
     }
 
     /// Reads a body: a task's input or proof. `None` if it is deleted.

@@ -8,7 +8,7 @@ impl TasksHandle {
     /// Returns the log entry that decided it.
     pub async fn delete(&self, tenant: TenantId, task: TaskId) -> Result<LogIndex, TaskError> {
         self.run(REQUEST_LIMIT, async {
-            self.require_upgraded("deletes tasks").await?;
+            self.require_leader()?;
             if self.view(tenant, task, Consistency::Linearizable).await?.task.is_open() {
                 return Err(TaskError::NotFinished(task));
             }
@@ -17,14 +17,5 @@ impl TasksHandle {
             decided.reply.map(|_| decided.index).map_err(rejection_error)
         })
         .await
-    }
-
-    /// Fails unless this node leads a cluster in which every coordinator does `what`.
-    pub(super) async fn require_upgraded(&self, what: &str) -> Result<(), TaskError> {
-        self.require_leader()?;
-        if self.parts.raft.is_upgraded().await {
-            return Ok(());
-        }
-        Err(TaskError::Unavailable(format!("not all coordinators run a version that {what}")))
     }
 }

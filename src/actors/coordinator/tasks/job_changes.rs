@@ -38,7 +38,7 @@ impl TasksHandle {
         from: Option<ListPlace>,
     ) -> Result<JobProgress, TaskError> {
         self.run(REQUEST_LIMIT, async {
-            self.require_upgraded("cancels and deletes tasks by label").await?;
+            self.require_leader()?;
             self.catch_up().await?;
             let deadline = Instant::now() + WORK_LIMIT;
             let mut progress = JobProgress { next: from, ..JobProgress::default() };

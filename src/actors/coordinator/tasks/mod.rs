@@ -39,7 +39,7 @@ use super::raft_node::{
     leading_term,
 };
 use super::scheduler::SchedulerHandle;
-use super::verifier::{CheckError, CheckProof, VerifierHandle, VerifyRefused};
+use super::verifier::{CheckError, CheckProof, VerifierHandle};
 use crate::coordinator::requirements::Requirements;
 use crate::runtime::{
     AskError, CpuPool, Party, RequestLimit, Shares, Supervised, SupervisorHandle,
@@ -889,7 +889,7 @@ pub enum TaskError {
     NotFinished(TaskId),
     /// *Refused*: the proof or its inputs are not encoded correctly.
     #[error(transparent)]
-    BadProof(#[from] VerifyRefused),
+    BadProof(#[from] zkpnet_proof::VerifyError),
     /// *Unavailable*: a limit is reached; nothing was stored.
     #[error("{0}")]
     LimitReached(String),

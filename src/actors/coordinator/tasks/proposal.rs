@@ -21,7 +21,6 @@ impl TasksHandle {
         keyed: &[KeyedInputs],
         mut staged: Staged,
     ) -> Result<Stored<AcceptedBatch>, TaskError> {
-        self.require_pins_known(&all).await?;
         let (raft, room) = (&self.parts.raft, self.admit(&all)?);
         let first = all.first().ok_or_else(|| internal("there is no task to propose"))?;
         let id = first.id;

@@ -5,8 +5,7 @@ use super::checked_request::CheckedRequest;
 use super::refusals::{BatchError, Stored};
 use super::{AcceptedBatch, TaskError, TasksHandle, propose_error, rejection_error};
 use zkpnet_ledger::{
-    Command, IdempotencyKey, Ledger, MISMATCHES_MAX, RETRY_KEY_PREFIX, Rejection, Task, TaskId,
-    TenantId,
+    Command, IdempotencyKey, MISMATCHES_MAX, RETRY_KEY_PREFIX, Rejection, Task, TaskId, TenantId,
 };
 use zkpnet_sealing::InputDigest;
 
@@ -53,11 +52,6 @@ fn is_generated(key: &IdempotencyKey) -> bool {
 }
 
 impl TasksHandle {
-    /// Whether replays are decided by the tags of their inputs.
-    pub(crate) fn compares_inputs(&self) -> bool {
-        self.parts.raft.with_ledger(Ledger::is_upgraded)
-    }
-
     /// Fails if the key is in use for other inputs.
     pub(super) async fn check_key(
         &self,
@@ -99,7 +93,7 @@ impl TasksHandle {
         inputs: &KeyedInputs,
         answer: TaskId,
     ) -> Result<(), TaskError> {
-        if answer == inputs.task || inputs.confirmed == Some(answer) || !self.compares_inputs() {
+        if answer == inputs.task || inputs.confirmed == Some(answer) {
             return Ok(());
         }
         let raft = &self.parts.raft;

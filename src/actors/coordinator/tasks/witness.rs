@@ -164,10 +164,6 @@ impl TasksHandle {
         let first = source.read(InputFile::chunk_bytes(bytes)).await?;
         let signals = scan.first(&first).map_err(wrong_witness)?;
         let signals: Vec<Digest> = signals.iter().map(big_endian).collect();
-        // A conflict of signals would be a verdict on a guess that the ledger does not count.
-        if !self.compares_inputs() {
-            new.public_inputs.clone_from(&signals);
-        }
         let staged = match self.before_storing(std::slice::from_ref(&new)).await? {
             Next::Repeat(accepted) => {
                 let (keyed, stored) = (source.keyed(id).await?, Ok(accepted));
@@ -180,6 +176,7 @@ impl TasksHandle {
         };
         admitted?;
         let file = self.receive_witness(id, bytes, scan, first, &mut source).await?;
+        // Only now, because a conflict of signals would tell of a guess that is not counted.
         new.public_inputs = signals;
         let keyed = source.keyed(id).await?;
         new.checked = Some(source.checked);
@@ -194,7 +191,6 @@ impl TasksHandle {
     async fn admit_witness(&self, task: &NewTask, bytes: u64) -> Result<(), TaskError> {
         let peers = self.parts.input_files.peers().acting_for(Party::Tenant(task.tenant));
         let bytes = InputFile::chunked_bytes(bytes);
-        self.require_pins_known(std::slice::from_ref(task)).await?;
         self.check_pin(&task.circuit, &task.options)?;
         self.check_large_input(task.tenant, &task.circuit, bytes, true)?;
         let room = peers.with_store(move |store| store.make_room(bytes)).await;

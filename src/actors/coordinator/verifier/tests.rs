@@ -135,8 +135,11 @@ fn a_second_thread_joins_a_key_only_for_a_full_batch_and_no_proof_is_left_behind
 }
 
 static KEY: LazyLock<ProvingKey> = LazyLock::new(|| {
-    ProvingKey::generate(catalog::find("merkle-poseidon-4").unwrap(), &mut rand_core::OsRng)
-        .unwrap()
+    ProvingKey::generate(
+        catalog::find("merkle-poseidon-4").unwrap(),
+        &mut rand_core::UnwrapErr(getrandom::SysRng),
+    )
+    .unwrap()
 });
 
 #[actix_rt::test]

@@ -32,6 +32,6 @@ impl Asker {
 }
 
 /// All tenants share the built-in circuits, although the operators' tenant owns them.
-pub(crate) fn is_built_in(circuit: &CircuitId) -> bool {
+pub fn is_built_in(circuit: &CircuitId) -> bool {
     !circuit.conventions().has_files || BuiltIn::find_tagged(circuit.as_str()).is_some()
 }

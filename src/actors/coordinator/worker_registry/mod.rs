@@ -17,7 +17,7 @@ mod witnesses;
 mod workload;
 
 pub use access::Asker;
-pub(crate) use access::is_built_in;
+pub use access::is_built_in;
 pub use messages::{
     Assignment, Dispatch, Drain, FetchWitness, GetFleet, Heartbeat, Hints, Idle, IdleTimes,
     LeadersWitness, LeaseName, LeaseTimes, News, Notice, Order, OrderSink, Register, Registered,
@@ -505,15 +505,6 @@ async fn register(raft: &RaftNodeHandle, request: &Register) -> Result<Incarnati
         Some((incarnation, _, _)) => Incarnation(incarnation.0.saturating_add(1)),
         None => Incarnation(1),
     };
-    if request.restriction.is_some() && !raft.is_upgraded().await {
-        let reason = "not all coordinators run a version that restricts workers";
-        return Err(match raft.status() {
-            status if status.is_leading() => WorkerError::TryAgain(reason.into()),
-            status => WorkerError::NotLeader {
-                leader_address: status.leader.map(|leader| leader.address),
-            },
-        });
-    }
     match propose(raft, registration(request, incarnation, raft.now())).await {
         // Another registration came in between, so the worker must retry.
         Err(WorkerError::Refused(Rejection::StaleIncarnation(_))) => {

@@ -79,7 +79,6 @@ async fn report(
     // The attempt was over before its report came, and has cost its CPU time all the same.
     if let Some(effort) = effort
         && (is_stopped || matches!(recorded, Err(WorkerError::Refused(_))))
-        && parts.raft.with_ledger(Ledger::is_upgraded)
     {
         let end = Reported::Nothing;
         let at = parts.raft.now();

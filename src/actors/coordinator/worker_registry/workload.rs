@@ -13,7 +13,7 @@ use std::sync::Arc;
 use zkpnet_base::telemetry::{Metric, Page, Source, table};
 use zkpnet_circom::Curve;
 use zkpnet_ledger::{Circuit, CircuitId, Ledger, TaskId, TaskStatus, UnixMillis, Work};
-use zkpnet_proof::{AnyVerifyingKey, catalog};
+use zkpnet_proof::{VerifyingKey, catalog};
 
 /// How many proofs a public sum of times covers at least, where API keys are required.
 pub const PROOFS_PER_SUM: u32 = 10;
@@ -146,7 +146,7 @@ impl Workload {
     pub(super) fn cpu_ms(&self, ledger: &Ledger, circuit: &CircuitId) -> u64 {
         let key = ledger.circuit(circuit);
         key.and_then(|key| self.times.lock().get(fingerprint(key))).unwrap_or_else(|| {
-            let curve = key.map(|key| AnyVerifyingKey::curve_of(&key.verifying_key_bytes));
+            let curve = key.map(|key| VerifyingKey::curve_of(&key.verifying_key_bytes));
             let memory = ledger.user_circuit(circuit).map(|circuit| circuit.memory_bytes);
             unmeasured_ms(circuit.as_str(), curve, (ledger.proving_key_bytes(circuit), memory))
         })

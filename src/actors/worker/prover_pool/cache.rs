@@ -20,8 +20,10 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 use zkpnet_base::telemetry::table;
+use zkpnet_groth16::circom::tables::{Coverage, PROOFS_TO_EARN, Tables};
 use zkpnet_ledger::{CircuitId, Digest};
-use zkpnet_proof::circuit::{CircuitDef, LoadedCircuit};
+use zkpnet_proof::circuit::CircuitDef;
+use zkpnet_proof::loaded::LoadedCircuit;
 use zkpnet_store::{Pin, Store};
 
 /// How many of the latest proofs a key needs before it gets tables.
@@ -48,6 +50,20 @@ pub(super) struct Resident {
 impl Resident {
     pub(super) fn new(circuit: LoadedCircuit, files: Vec<Pinned>) -> Self {
         Self { circuit, files, load: LoadTimes::default(), unpaid: Mutex::default() }
+    }
+
+    pub(super) fn make_tables(&self, bytes_max: u64, pause: &dyn Fn()) {
+        if let Some(tables) = self.circuit.tables() {
+            tables.make(Coverage::Gaining, bytes_max, pause);
+        }
+    }
+
+    fn tables_bytes_for(&self, bytes_max: u64) -> u64 {
+        self.circuit.tables().map_or(0, |tables| tables.planned_bytes(Coverage::Gaining, bytes_max))
+    }
+
+    pub(super) fn tables_bytes(&self) -> u64 {
+        self.circuit.tables().map_or(0, Tables::bytes)
     }
 
     pub(super) fn owe_for_tables(&self, cpu_time: Duration) {
@@ -86,7 +102,10 @@ pub(super) struct Evicted {
 
 impl Drop for Evicted {
     fn drop(&mut self) {
-        self.tables_of.iter().for_each(|resident| resident.circuit.drop_tables());
+        self.tables_of
+            .iter()
+            .filter_map(|resident| resident.circuit.tables())
+            .for_each(Tables::clear);
     }
 }
 
@@ -174,7 +193,7 @@ impl Cache {
         self.uses += 1;
         let entry = Entry {
             key_bytes: resident.circuit.memory_bytes(),
-            proofs_to_earn: resident.circuit.proofs_before_tables(),
+            proofs_to_earn: PROOFS_TO_EARN,
             resident: Arc::new(resident),
             names: VecDeque::new(),
             tables_bytes: 0,
@@ -248,7 +267,7 @@ impl Cache {
             return None;
         }
         let (resident, proofs) = (Arc::clone(&entry.resident), entry.proofs);
-        let size_within = |bytes_max| resident.circuit.tables_bytes_for(bytes_max);
+        let size_within = |bytes_max| resident.tables_bytes_for(bytes_max);
         // Other keys lose tables only if that helps. If everything that may be evicted is still not
         // enough for any tables, nothing is evicted.
         let may_lose = |other: &Entry| 2 * other.proofs < proofs;
@@ -270,7 +289,7 @@ impl Cache {
     pub(super) fn end_tables(&mut self, ticket: TicketId, was_tried: bool) {
         let Some((_, def)) = self.being_made.take_if(|(maker, _)| *maker == ticket) else { return };
         if let Some(entry) = self.entries.get_mut(&def) {
-            let made = entry.resident.circuit.tables_bytes();
+            let made = entry.resident.tables_bytes();
             if was_tried && made == 0 {
                 entry.too_few_bytes = entry.tables_bytes;
             }
@@ -299,7 +318,7 @@ impl Cache {
             self.oldest(|def, it| it.tables_bytes > 0 && Some(*def) != unfinished && may_lose(it));
         let Some(entry) = oldest.and_then(|def| self.entries.get_mut(&def)) else { return false };
         (entry.tables_bytes, entry.proofs) = (0, 0);
-        entry.proofs_to_earn = entry.resident.circuit.proofs_before_tables();
+        entry.proofs_to_earn = PROOFS_TO_EARN;
         evicted.tables_of.push(Arc::clone(&entry.resident));
         true
     }
@@ -337,27 +356,32 @@ mod tests {
     use super::*;
     use zkpnet_proof::circom::GENERATOR_LIMITS;
     use zkpnet_proof::circuit::NamedFiles;
-    use zkpnet_proof::{ProvingKey, catalog};
+    use zkpnet_proof::{Bytes32, CircuitInput, MerkleWitness, ProvingKey, UserInput, catalog};
 
-    type Key = (CircuitDef, Arc<ProvingKey>);
+    type Key = (CircuitDef, Arc<Resident>);
 
     /// A cache with two keys.
     fn cache(tables_bytes_max: u64) -> (Cache, Key, Key) {
         let mut cache = Cache { tables_bytes_max, ..Cache::new(watch::Sender::default()) };
         let [first, second] = ["merkle-poseidon-4", "merkle-poseidon-8"].map(|name| {
-            let key = ProvingKey::generate(catalog::find(name).unwrap(), &mut rand_core::OsRng);
-            let key = Arc::new(key.unwrap());
-            key.prover().unwrap();
+            let key = ProvingKey::generate(
+                catalog::find(name).unwrap(),
+                &mut rand_core::UnwrapErr(getrandom::SysRng),
+            );
+            let key = key.unwrap();
             let def = CircuitDef::new(name, key.digest(), None).unwrap();
-            let circuit = LoadedCircuit::Bellman(Arc::clone(&key));
+            let circuit = LoadedCircuit::from_catalog(&key).unwrap();
+            // Only a proof shows that tables would gain.
+            let witness = MerkleWitness::open(&[Bytes32::new([1; 32]); 16], 3).unwrap();
+            circuit.prove_input(&CircuitInput::MerklePoseidon(witness)).unwrap();
             cache.put(def, Resident::new(circuit, Vec::new()), &mut Evicted::default());
-            (def, key)
+            (def, Arc::clone(&cache.entries[&def].resident))
         });
         (cache, first, second)
     }
 
     fn count(cache: &mut Cache, (def, key): &Key) -> Option<u64> {
-        cache.get(&CircuitId::new(key.circuit().name).unwrap(), def);
+        cache.get(&CircuitId::new(key.circuit.label()).unwrap(), def);
         cache.count_proof(1, def, &mut Evicted::default())
     }
 
@@ -366,7 +390,7 @@ mod tests {
         let mut made = 0;
         for _ in 0..proofs {
             if let Some(bytes_max) = count(cache, key) {
-                key.1.make_tables(bytes_max, &|| {}).unwrap();
+                key.1.make_tables(bytes_max, &|| {});
                 assert_eq!(key.1.tables_bytes(), cache.entries[&key.0].tables_bytes);
                 cache.end_tables(1, true);
                 made += 1;
@@ -381,7 +405,11 @@ mod tests {
     #[ignore = "is slow"]
     fn tables_go_before_keys_and_the_least_recently_used_first() {
         let (mut cache, first, second) = cache(u64::MAX);
-        assert_eq!(prove(&mut cache, &second, 10) + prove(&mut cache, &first, 10), 2);
+        assert_eq!(
+            prove(&mut cache, &second, PROOFS_TO_EARN + 2)
+                + prove(&mut cache, &first, PROOFS_TO_EARN + 2),
+            2
+        );
         let mut shrink = || {
             cache.bytes_max = cache.bytes() - 1;
             cache.make_room(&mut Evicted::default());
@@ -403,7 +431,10 @@ mod tests {
         assert!((1..TABLES_AFTER_PROOFS).all(|_| count(&mut cache, &first).is_none()));
         count(&mut cache, &first).unwrap();
         let bytes = first.1.tables_bytes_for(64 << 20);
-        assert_eq!(cache.bytes(), first.1.memory_bytes() + second.1.memory_bytes() + bytes);
+        assert_eq!(
+            cache.bytes(),
+            first.1.circuit.memory_bytes() + second.1.circuit.memory_bytes() + bytes
+        );
         assert!(
             (1..50).all(|_| count(&mut cache, &first).or(count(&mut cache, &second)).is_none())
         );
@@ -423,18 +454,21 @@ mod tests {
         // Enough for each key alone, but not for both.
         let [of_first, of_second] = [&first, &second].map(|it| it.1.tables_bytes_for(64 << 20));
         cache.tables_bytes_max = of_first + of_second / 2;
-        assert_eq!((prove(&mut cache, &first, 10), first.1.tables_bytes()), (1, of_first));
-        assert_eq!(prove(&mut cache, &second, 10), 1);
+        assert_eq!(
+            (prove(&mut cache, &first, PROOFS_TO_EARN + 2), first.1.tables_bytes()),
+            (1, of_first)
+        );
+        assert_eq!(prove(&mut cache, &second, PROOFS_TO_EARN + 2), 1);
         assert!(first.1.tables_bytes() == of_first && second.1.tables_bytes() > 0);
 
         while cache.drop_oldest_tables(|_| true, &mut Evicted::default()) {}
         // The keys leave less room than tables may take.
         cache.bytes_max = cache.bytes() + of_first / 2;
-        assert_eq!(prove(&mut cache, &first, 10), 1);
+        assert_eq!(prove(&mut cache, &first, PROOFS_TO_EARN + 2), 1);
         assert!((1..=of_first / 2).contains(&first.1.tables_bytes()));
         cache.drop_oldest_tables(|_| true, &mut Evicted::default());
         cache.bytes_max = cache.bytes();
-        assert_eq!(prove(&mut cache, &first, 10), 0, "no room is left");
+        assert_eq!(prove(&mut cache, &first, PROOFS_TO_EARN + 2), 0, "no room is left");
     }
 
     #[test]
@@ -448,7 +482,7 @@ mod tests {
         let fits_one = |max: &u64| of_second(*max) > 0 && of_second(max - of_first(*max)) == 0;
         cache.tables_bytes_max = (1..64).map(|step| step << 18).find(fits_one).unwrap();
         let have = || [&first, &second].map(|(_, key)| key.tables_bytes() > 0);
-        prove(&mut cache, &first, 20);
+        prove(&mut cache, &first, PROOFS_TO_EARN + 2);
         assert_eq!(have(), [true, false]);
         let taking_turns: u64 =
             (0..300).map(|_| prove(&mut cache, &first, 1) + prove(&mut cache, &second, 1)).sum();
@@ -475,9 +509,11 @@ mod tests {
             zkpnet_gpu::cards::Cards::none(),
         )
         .unwrap();
-        let LoadedCircuit::Zkey(prover) = &circuit else { panic!("another kind of key") };
-        assert_eq!(circuit.tables_bytes_for(u64::MAX), 0, "no proof has shown a gain");
-        prover.prove(std::fs::read(folder.join("circuit.wtns")).unwrap()).unwrap();
+        let planned = circuit.tables().unwrap().planned_bytes(Coverage::Gaining, u64::MAX);
+        assert_eq!(planned, 0, "no proof has shown a gain");
+        let inputs = std::fs::read(folder.join("circuit.wtns")).unwrap();
+        let input = UserInput { constraints: key, generator: None, symbols: None, inputs };
+        circuit.prove_input(&CircuitInput::User(input)).unwrap();
         let mut cache =
             Cache { tables_bytes_max: u64::MAX, ..Cache::new(watch::Sender::default()) };
         cache.put(def, Resident::new(circuit, Vec::new()), &mut Evicted::default());
@@ -487,7 +523,7 @@ mod tests {
                 Some((proofs, cache.count_proof(1, &def, &mut Evicted::default())?))
             });
             due.map(|(proofs, bytes_max)| {
-                resident.circuit.make_tables(bytes_max, &|| {});
+                resident.make_tables(bytes_max, &|| {});
                 cache.end_tables(1, true);
                 assert!(cache.bytes() > bare && cache.bytes() == resident.circuit.memory_bytes());
                 proofs
@@ -497,8 +533,8 @@ mod tests {
         assert!(cache.evict_tables().is_some() && cache.evict_tables().is_none());
         assert_eq!(earn(&mut cache), Some(32));
         cache.set_room(cache.bytes(), &mut Evicted::default());
-        assert!(resident.circuit.tables_bytes() > 0);
+        assert!(resident.tables_bytes() > 0);
         cache.set_room(bare, &mut Evicted::default());
-        assert_eq!((resident.circuit.tables_bytes(), earn(&mut cache)), (0, None));
+        assert_eq!((resident.tables_bytes(), earn(&mut cache)), (0, None));
     }
 }

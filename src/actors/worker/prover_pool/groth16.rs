@@ -9,29 +9,30 @@ use super::cache::{Held, Resident};
 use super::disk::{Disk, KeySource, confirm, unavailable};
 use super::installed::Installed;
 use super::resources::{Opened, Reservation, Resources, Stopped, Ticket, wait};
+use super::self_tester::SelfTester;
 use super::steps::{self, LoadTimes, Step};
 use super::threads::{Threads, run_load, with_generator};
 use super::{Made, ProofMaker, Prove, circuit_label, record_phases};
-use crate::coordinator::key_keeper::KeygenExecutor;
-use crate::self_test::{SelfTestProof, SelfTester};
 use parking_lot::Mutex;
 use rayon::ThreadPoolBuildError;
+use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::sync::watch;
+use zkpnet_actors::coordinator::key_keeper::KeygenExecutor;
+use zkpnet_actors::self_test::SelfTestProof;
 use zkpnet_base::telemetry::{cores, memory};
 use zkpnet_gpu::cards::{Card, Cards, Fallback, Health};
-use zkpnet_groth16 as groth16;
 use zkpnet_ledger::{CircuitId, Digest, FailureCause, FailureKind};
 use zkpnet_programs::cpu_time;
 use zkpnet_proof::circom::{CircomError, LoadError, Programs, WitnessError, memory_beyond_process};
 use zkpnet_proof::circuit::{
-    CircuitDef, Job, LoadedCircuit, NamedFiles, Proof, ProofError, Shortcuts, WitnessSource,
-    Witnessed, input_bytes,
+    CircuitDef, Job, NamedFiles, Shortcuts, Witness, WitnessSource, input_bytes,
 };
-use zkpnet_proof::{CircuitSpec, KeyError, MemoryBound, PhaseTimes, ProveError, Stop, catalog};
+use zkpnet_proof::loaded::{AttemptError, LoadedCircuit, TaskProof};
+use zkpnet_proof::{CircuitSpec, KeyError, MemoryBound, PhaseTimes, Stop, catalog};
 use zkpnet_raft::GpuFacts;
 use zkpnet_store::Store;
 use zkpnet_witness::{CodeCache, GeneratorError};
@@ -199,26 +200,27 @@ impl Groth16Prover {
         let compute = || {
             let began = Instant::now();
             let witness = || resident.circuit.witness(input, large, programs, stop);
-            (with_generator(witness), began.elapsed())
+            (with_generator(witness).map(Cow::Owned), began.elapsed())
         };
-        let (witnessed, of_witness) =
-            match given.and_then(|given| resident.circuit.with_witness(given)) {
-                Some(witnessed) => (Ok(witnessed), Duration::ZERO),
-                None => steps::time(Step::Witness, || self.threads.run(1, compute))
-                    .map_err(no_threads)?,
-            };
-        let witnessed = witnessed.map_err(|error| failure(&error))?;
+        let (witness, of_witness) = match given {
+            Some(given) => (Ok(Cow::Borrowed(given)), Duration::ZERO),
+            None => {
+                steps::time(Step::Witness, || self.threads.run(1, compute)).map_err(no_threads)?
+            }
+        };
+        let witness = witness.map_err(|error| failure(&error))?;
         let job = Job { within: &bound, shortcuts, stop, clock: &|| began.elapsed() };
-        let (proof, mut times) = self.prove_witnessed(&ticket, witnessed, programs, job)?;
+        let (proof, mut times) =
+            self.prove_witness(&ticket, &resident.circuit, witness, programs, job)?;
         cpu_time::add(resident.pay_for_tables(cpu_time::balance().saturating_sub(cpu_before)));
         times.synthesis += of_witness;
-        let (check, made) = match proof {
-            Proof::Checked(proof) => (proof.took(), Made::Checked(proof)),
-            Proof::WithSignals(proof) => (Duration::ZERO, Made::OfUserCircuit(proof)),
+        let made = match proof {
+            TaskProof::Checked(proof) => Made::Checked(proof),
+            TaskProof::WithSignals(proof) => Made::OfUserCircuit(proof),
         };
         // A prover program does not tell its phases.
         if programs.prover.is_none() {
-            record_phases(resident.circuit.label(), waited, &times, check);
+            record_phases(resident.circuit.label(), waited, &times);
         }
         if let Some(bytes_max) = tables_bytes_max {
             self.make_tables(ticket, resident, bytes_max);
@@ -227,15 +229,16 @@ impl Groth16Prover {
     }
 
     /// A proof on a card keeps its one thread, so that the others compute the next witnesses.
-    fn prove_witnessed(
+    fn prove_witness(
         &self,
         ticket: &Ticket,
-        witnessed: Witnessed<'_>,
+        circuit: &LoadedCircuit,
+        witness: Cow<'_, Witness>,
         programs: Programs<'_>,
         job: Job<'_>,
-    ) -> Result<(Proof, PhaseTimes), FailureCause> {
-        let prove = || (witnessed.prove_on_card(job), zkpnet_gpu::cards::take_time());
-        let (on_card, gpu_time) = match witnessed.may_use_card() {
+    ) -> Result<(TaskProof, PhaseTimes), FailureCause> {
+        let prove = || (circuit.prove_on_card(&witness, job), zkpnet_gpu::cards::take_time());
+        let (on_card, gpu_time) = match circuit.may_use_card() {
             true => steps::time(Step::Proof, || self.threads.run(1, prove)).map_err(no_threads)?,
             false => (Err(Fallback::default()), Duration::ZERO),
         };
@@ -247,13 +250,9 @@ impl Groth16Prover {
             Err(fallback) => fallback,
         };
         let made = ticket.widen(job.stop).map_err(stopped).and_then(|threads| {
-            steps::time(Step::Proof, || {
-                let made = self.threads.run(threads, || witnessed.prove(programs, job, fallback));
-                // A built-in circuit computes its witness within the proof.
-                let made = made.map_err(no_threads)?;
-                let made = made.inspect(|(_, times)| steps::add(Step::Witness, times.synthesis));
-                made.map_err(|error| failure(&error))
-            })
+            let prove = || circuit.prove(witness, programs, job, fallback);
+            let made = steps::time(Step::Proof, || self.threads.run(threads, prove));
+            made.map_err(no_threads)?.map_err(|error| failure(&error))
         });
         // If the CPU proves the same witness, the card was at fault, and its time is not billed.
         made.inspect_err(|_| steps::add_gpu_time(gpu_time))
@@ -296,11 +295,10 @@ impl Groth16Prover {
             let circuit = catalog::find(name).ok_or_else(unknown_circuit)?;
             let (key, pin) = self.disk.bellman_key(circuit, &def.key, ticket)?;
             // Preparing the key takes threads, but no memory except the key's own.
-            let prepare = || key.prover().map(drop);
-            self.run_admitted(ticket, MemoryBound::default(), stop, prepare)?
-                .map_err(unavailable)?;
+            let load = || LoadedCircuit::from_catalog(&key);
+            let circuit = self.run_admitted(ticket, MemoryBound::default(), stop, load)?;
             let files = self.disk.keep(Vec::from_iter(pin));
-            return Ok(Resident::new(LoadedCircuit::Bellman(Arc::new(key)), files));
+            return Ok(Resident::new(circuit.map_err(unavailable)?, files));
         }
         let files: Vec<Digest> = def.files().chain([def.key]).collect();
         let pins = self.disk.files(&files, ticket)?;
@@ -371,11 +369,11 @@ impl Groth16Prover {
                     *since = Instant::now();
                 }
             };
-            let circuit = &resident.circuit;
-            let made = threads.run(1, || circuit.make_tables(bytes_max, &pause));
+            let made = threads.run(1, || resident.make_tables(bytes_max, &pause));
             ticket.tables_made();
             resident.owe_for_tables(cpu_time::take());
-            let (circuit, bytes) = (circuit.label(), circuit.tables_bytes());
+            let circuit = resident.circuit.label();
+            let bytes = resident.tables_bytes();
             match made {
                 Ok(()) => tracing::info!(circuit, bytes, "a key that is used often has tables"),
                 Err(error) => tracing::warn!(circuit, %error, "a key gets no tables"),
@@ -415,7 +413,8 @@ impl ProofMaker for Groth16Prover {
     }
 
     fn self_test(&self, challenge: u64) -> Option<Vec<SelfTestProof>> {
-        let (ticket, test) = (self.resources.ticket(), || self.tester.prove(challenge));
+        let (ticket, test) =
+            (self.resources.ticket(), || self.tester.prove(challenge, &self.cards));
         let proofs = self.run_admitted(&ticket, MemoryBound::default(), &Stop::new(), test).ok()?;
         let proofs =
             proofs.inspect_err(|error| tracing::error!(%error, "the self-test has failed"));
@@ -460,25 +459,20 @@ fn unknown_circuit() -> FailureCause {
 }
 
 fn stopped(_: Stopped) -> FailureCause {
-    failure(&ProveError::from(groth16::ProveError::Stopped).into())
+    failure(&CircomError::Stopped.into())
 }
 
 fn no_threads(error: ThreadPoolBuildError) -> FailureCause {
     FailureCause::new(FailureKind::ProverError, &error.to_string())
 }
 
-fn failure(error: &ProofError) -> FailureCause {
+fn failure(error: &AttemptError) -> FailureCause {
     let kind = match error {
-        ProofError::Bellman(error) => match error {
-            ProveError::Input(_) => FailureKind::InputUnreadable,
-            ProveError::Prover(groth16::ProveError::Unsatisfied { .. }) => {
-                FailureKind::WitnessUnsatisfied
-            }
-            ProveError::WrongProof => FailureKind::InvalidProof,
-            ProveError::Prepare(_) => FailureKind::KeyUnavailable,
-            ProveError::Prover(_) => FailureKind::ProverError,
-        },
-        ProofError::Zkey(error) => match error {
+        AttemptError::Input(_) => FailureKind::InputUnreadable,
+        AttemptError::WrongProof => FailureKind::InvalidProof,
+        AttemptError::Key(_) => FailureKind::KeyUnavailable,
+        AttemptError::Synthesis(_) => FailureKind::ProverError,
+        AttemptError::Prover(error) => match error {
             // The task needs a witness program, and the worker cannot tell that it has it.
             CircomError::Witness(WitnessError::NoGenerator) => FailureKind::KeyUnavailable,
             CircomError::Witness(WitnessError::Generator(error)) if error.is_of_limits() => {
@@ -494,7 +488,7 @@ fn failure(error: &ProofError) -> FailureCause {
             CircomError::FalseProof => FailureKind::WitnessOrKeyWrong,
             CircomError::Stopped => FailureKind::ProverError,
         },
-        ProofError::Program(error) => programs::failure_kind(error),
+        AttemptError::Program(error) => programs::failure_kind(error),
     };
     FailureCause::new(kind, &error.to_string())
 }

@@ -1,9 +1,9 @@
 //! The programs that the operator has installed, and the circuits that they are bound to.
 
 use super::CurrentCircuit;
-use crate::coordinator::worker_registry::is_built_in;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
+use zkpnet_actors::coordinator::worker_registry::is_built_in;
 use zkpnet_ledger::{CircuitId, Digest, TenantId, TenantName};
 use zkpnet_programs::Program;
 use zkpnet_proof::circom::Programs;

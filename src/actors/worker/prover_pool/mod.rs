@@ -12,11 +12,10 @@ mod installed;
 mod preload;
 mod progress;
 mod resources;
+mod self_tester;
 mod steps;
 mod threads;
 
-use crate::coordinator::worker_registry::Hints;
-use crate::self_test::SelfTestProof;
 pub use admission::Limits;
 pub use cache::Held;
 pub use disk::{FetchError, KeySource};
@@ -25,10 +24,9 @@ pub use installed::{Binding, Installed};
 pub use preload::{CurrentCircuit, Preloader};
 pub use progress::Progress;
 pub use resources::Resources;
+use zkpnet_actors::coordinator::worker_registry::Hints;
+use zkpnet_actors::self_test::SelfTestProof;
 
-use crate::runtime::{
-    Address, Ask, AskError, CpuPool, JobError, Supervised, SupervisorHandle, Thread,
-};
 use actix::{Actor, ActorFuture, AsyncContext, Context, Handler, Message};
 use futures_util::FutureExt;
 use metrics::Gauge;
@@ -40,6 +38,9 @@ use std::sync::{Arc, OnceLock};
 use std::task::{self, Poll};
 use std::time::{Duration, Instant};
 use tokio::sync::Notify;
+use zkpnet_actors::runtime::{
+    Address, Ask, AskError, CpuPool, JobError, Supervised, SupervisorHandle, Thread,
+};
 use zkpnet_base::telemetry::table;
 use zkpnet_ledger::{CircuitId, Digest, Effort, FailureCause, FailureKind};
 use zkpnet_programs::cpu_time;
@@ -445,7 +446,7 @@ fn circuit_label(circuit: &CircuitId) -> &'static str {
 /// known.
 const USER_CIRCUIT: &str = "user-circuit";
 
-fn record_phases(circuit: &'static str, wait: Duration, times: &PhaseTimes, check: Duration) {
+fn record_phases(circuit: &'static str, wait: Duration, times: &PhaseTimes) {
     let sums = times.msm_a + times.msm_b + times.msm_c;
     let phases = [
         ("wait", wait),
@@ -453,7 +454,7 @@ fn record_phases(circuit: &'static str, wait: Duration, times: &PhaseTimes, chec
         ("products", times.products),
         ("fft", times.fft),
         ("msm", sums),
-        ("check", check),
+        ("check", times.check),
     ];
     for (phase, took) in phases {
         table::PROVER_PHASE_DURATION.histogram(&[circuit, phase]).record(took);
@@ -493,9 +494,9 @@ impl Drop for Running {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::runtime::Supervisor;
+    use zkpnet_actors::runtime::Supervisor;
     use zkpnet_proof::{Bytes32, MerkleWitness, ProvingKey};
-    use zkpnet_store::{KeyLayout, Store};
+    use zkpnet_store::Store;
 
     #[derive(Message)]
     #[rtype(result = "()")]
@@ -513,8 +514,8 @@ mod tests {
     async fn a_rebuilt_pool_proves_with_the_circuits_that_were_loaded() {
         let (folder, spec) = (tempfile::tempdir().unwrap(), &catalog::all()[0]);
         let store = Store::in_keys_dir(folder.path()).unwrap();
-        let key = ProvingKey::generate(spec, &mut rand_core::OsRng).unwrap();
-        let key = store.put_key(&key, KeyLayout::Blob).unwrap().digest();
+        let key = ProvingKey::generate(spec, &mut rand_core::UnwrapErr(getrandom::SysRng)).unwrap();
+        let key = store.put_key(&key).unwrap().digest();
         let prover = Arc::new(Groth16Prover::new(store));
         prover.preload(spec).unwrap();
         folder.close().unwrap();

@@ -2,10 +2,10 @@
 //! is loaded when it appears. Each is loaded once, and may then be evicted like any other.
 
 use super::Groth16Prover;
-use crate::runtime::{CpuPool, Supervised, SupervisorHandle, Thread};
 use actix::{Actor, AsyncContext, Context};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use zkpnet_actors::runtime::{CpuPool, Supervised, SupervisorHandle, Thread};
 use zkpnet_base::common::Pause;
 use zkpnet_ledger::{CircuitId, Digest, Ledger, TenantId};
 use zkpnet_proof::catalog;

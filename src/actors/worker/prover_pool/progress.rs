@@ -9,12 +9,12 @@
 //!
 //! The thread that handles a lease says which other threads it may be waiting for.
 
-use crate::coordinator::worker_registry::Idle;
 use parking_lot::Mutex;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use zkpnet_actors::coordinator::worker_registry::Idle;
 use zkpnet_base::telemetry::liveness::{BusyThread, thread_number};
 
 /// The part of a CPU below which work that waits for one starves.

@@ -1,10 +1,10 @@
 //! The threads on which a proof runs once it is admitted.
 
 use super::progress::{self, Phase};
-use crate::runtime::{Party, on_own_threads};
 use parking_lot::Mutex;
 use rayon::{ThreadPool, ThreadPoolBuildError, ThreadPoolBuilder};
 use std::time::Duration;
+use zkpnet_actors::runtime::{Party, on_own_threads};
 use zkpnet_programs::cpu_time;
 use zkpnet_proof::wipe_stack;
 use zkpnet_witness::metered;

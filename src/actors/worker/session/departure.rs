@@ -2,14 +2,14 @@
 
 use super::leases::ProofJob;
 use super::{CallError, RETRY_PAUSE, Session, SessionHandle};
-use crate::coordinator::worker_registry::{Drain, Notice};
-use crate::runtime::Ask;
 use actix::{Handler, Message};
 use parking_lot::Mutex;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, timeout};
+use zkpnet_actors::coordinator::worker_registry::{Drain, Notice};
+use zkpnet_actors::runtime::Ask;
 
 /// How long a drain waits for the coordinator's confirmation. Without a coordinator, a stop takes
 /// this much longer.

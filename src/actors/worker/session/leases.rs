@@ -3,14 +3,7 @@
 
 use super::spool::UnreportedProof;
 use super::{CallError, Coordinator, RETRY_PAUSE};
-use crate::coordinator::worker_registry::{
-    Assignment, FetchWitness, IdleTimes, LeadersWitness, LeaseName, News, Report,
-};
-use crate::runtime::StopOnDrop;
-use crate::self_test::{SelfTestProof, challenge};
-use crate::worker::prover_pool::{
-    Attempted, NoProof, Progress, Prove, Proven, ProverPoolHandle, micros,
-};
+use crate::prover_pool::{Attempted, NoProof, Progress, Prove, Proven, ProverPoolHandle, micros};
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::pin::pin;
@@ -18,6 +11,11 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::sync::{Notify, OwnedSemaphorePermit, watch};
 use tokio::task::JoinHandle;
+use zkpnet_actors::coordinator::worker_registry::{
+    Assignment, FetchWitness, IdleTimes, LeadersWitness, LeaseName, News, Report,
+};
+use zkpnet_actors::runtime::StopOnDrop;
+use zkpnet_actors::self_test::{SelfTestProof, challenge};
 use zkpnet_base::common::nearest_millis;
 use zkpnet_base::telemetry::liveness::ThreadTimes;
 use zkpnet_base::telemetry::trace::{self, Span, SpanKind, TraceContext};

@@ -13,19 +13,20 @@ mod spool;
 pub use spool::{Spool, SpoolError, UnreportedProof};
 
 use super::prover_pool::ProverPoolHandle;
-use crate::coordinator::worker_registry::{
-    Assignment, Drain, FetchWitness, Heartbeat, LeaseName, Order, OrderSink, Register, Registered,
-    Report, WorkerError, WorkerLink, WorkerRegistryHandle, WorkerStanding,
-};
-use crate::runtime::{Address, AskError, Supervised, SupervisorHandle, Thread};
 use actix::{Actor, ActorFutureExt, AsyncContext, Context, Handler, Message, SpawnHandle};
 use departure::Departure;
 use futures_util::future::BoxFuture;
+use getrandom::SysRng;
 use leases::{Held, ProofJob};
-use rand_core::{OsRng, RngCore};
+use rand_core::{Rng, UnwrapErr};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::sync::{Semaphore, watch};
+use zkpnet_actors::coordinator::worker_registry::{
+    Assignment, Drain, FetchWitness, Heartbeat, LeaseName, Order, OrderSink, Register, Registered,
+    Report, WorkerError, WorkerLink, WorkerRegistryHandle, WorkerStanding,
+};
+use zkpnet_actors::runtime::{Address, AskError, Supervised, SupervisorHandle, Thread};
 use zkpnet_base::common::Pause;
 use zkpnet_ledger::{CircuitId, Incarnation, Rejection, Restriction, WorkerId};
 use zkpnet_proof::circuit::Witness;
@@ -153,7 +154,7 @@ impl Session {
         let slots = Arc::new(Semaphore::new(pool.slots()));
         let state = Arc::new(watch::Sender::new(None));
         let (address_sender, own_address) = watch::channel(None);
-        let number = OsRng.next_u64();
+        let number = UnwrapErr(SysRng).next_u64();
         let factory_slots = Arc::clone(&slots);
         let (factory_held, factory_state) = (held.clone(), Arc::clone(&state));
         let departure = Departure::default();

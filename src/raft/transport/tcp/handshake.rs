@@ -19,7 +19,6 @@ use super::frames::{Stream, WireError, encode, read, write};
 use super::refusal::Refusal;
 use crate::copies::StorageClaim;
 use crate::types::{ClusterId, NodeId, StoreId};
-use rand_core::RngCore as _;
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use zeroize::Zeroizing;
@@ -99,7 +98,7 @@ pub(super) enum HandshakeError {
     #[error("it does not speak the members' protocol (or only one side uses TLS)")]
     OtherProtocol,
     #[error("no randomness: {0}")]
-    Random(rand_core::Error),
+    Random(getrandom::Error),
     /// This side refuses the other one.
     #[error("{0}")]
     Refused(Refusal),
@@ -340,7 +339,7 @@ async fn decide<J: Future<Output = Result<(), Refusal>>>(
 
 fn nonce() -> Result<Nonce, HandshakeError> {
     let mut nonce = [0; 32];
-    rand_core::OsRng.try_fill_bytes(&mut nonce).map_err(HandshakeError::Random)?;
+    getrandom::fill(&mut nonce).map_err(HandshakeError::Random)?;
     Ok(nonce)
 }
 

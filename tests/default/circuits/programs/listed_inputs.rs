@@ -10,18 +10,12 @@ fn add_age(client: &Client, curve: &str, options: &[&str]) -> Output {
     add_files(client, "age", &files).args(options).bounded_output().unwrap()
 }
 
-/// A node with the newest rules, which has stored the circuit `age` under version 8.
-fn node_after_upgrade(folder: &Path, programs: &Programs, files: &[PathBuf]) -> DevNode {
-    let earlier = DevNode::start(&folder.join("data"), &[("ZKPNET_RAFT__LEDGER_RULES_MAX", "8")]);
+/// A node that has got its programs after it stored the circuit `age`.
+fn node_with_later_programs(folder: &Path, programs: &Programs, files: &[PathBuf]) -> DevNode {
+    let earlier = DevNode::start(&folder.join("data"), &[]);
     succeeded(&mut add_files(&earlier.client, "age", files));
-    let mut list = add_files(&earlier.client, "other", &[age("circuit.zkey")]);
-    let said = said_with(1, &list.args(["--inputs", MARKED_LIST]).bounded_output().unwrap());
-    assert!(said.contains("upgrade all coordinators"), "{said}");
     earlier.kill();
-    let node = node_with(folder, programs);
-    let mut list = add_files(&node.client, "other", &[age("circuit.zkey")]);
-    succeeded(list.args(["--inputs", MARKED_LIST]));
-    node
+    node_with(folder, programs)
 }
 
 #[test]
@@ -31,7 +25,7 @@ fn a_stored_key_without_a_list_takes_no_json_and_a_finding_names_the_remedy() {
     let mut programs = Programs::new(&folder.path().join("programs"), &executable());
     programs.bind("default", &age("circuit.zkey"), Some(&age("own.wasm")));
     let files = [age("circuit.zkey")];
-    let node = node_after_upgrade(folder.path(), &programs, &files);
+    let node = node_with_later_programs(folder.path(), &programs, &files);
     let client = &node.client;
     // A deployment repeats its command.
     assert!(succeeded(&mut add_files(client, "age", &files)).contains("takes no JSON"));
@@ -90,8 +84,11 @@ fn doctor_warns_until_the_inputs_are_listed_and_then_no_program_gets_others() {
     let folder = tempfile::tempdir().unwrap();
     let mut programs = Programs::new(&folder.path().join("programs"), &executable());
     programs.bind("default", &age("circuit.zkey"), Some(&age("own.wasm")));
-    let node =
-        node_after_upgrade(folder.path(), &programs, &[age("circuit.zkey"), age("circuit.sym")]);
+    let node = node_with_later_programs(
+        folder.path(),
+        &programs,
+        &[age("circuit.zkey"), age("circuit.sym")],
+    );
     let client = &node.client;
     let warns = || {
         let said = said(&command(client, &["doctor"]).bounded_output().unwrap());

@@ -8,7 +8,7 @@ use crate::scenarios::support::shim::{HungDisk, Setting};
 use crate::scenarios::support::threads::FrozenThread;
 use crate::scenarios::support::{Cluster, blobs, bucket, poll_until};
 use rand_chacha::ChaCha8Rng;
-use rand_core::RngCore as _;
+use rand_core::Rng as _;
 use std::ops::Range;
 use std::time::{Duration, Instant};
 

@@ -14,7 +14,7 @@ mod snapshots;
 use crate::scenarios::support::disk::SmallDisk;
 use crate::scenarios::support::{Cluster, Load, Plan, checks, hold_for, poll_until, rounds};
 use faults::{Fault, Lane};
-use rand_core::{RngCore as _, SeedableRng as _};
+use rand_core::{Rng as _, SeedableRng as _};
 use repair::Repair;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
@@ -179,7 +179,8 @@ struct Choice {
 
 impl Choice {
     fn from_environment(usual_count: usize) -> Self {
-        let seed = number("ZKPNET_TEST_SEED").unwrap_or_else(|| rand_core::OsRng.next_u64());
+        let seed = number("ZKPNET_TEST_SEED")
+            .unwrap_or_else(|| rand_core::UnwrapErr(getrandom::SysRng).next_u64());
         println!("replay the faults with ZKPNET_TEST_SEED={seed}");
         Self {
             seed,

@@ -8,7 +8,7 @@ use super::{Choice, number, snapshots};
 use crate::scenarios::support::circuits::BULKY;
 use crate::scenarios::support::{Cluster, LIMIT, Load, Plan, checks, hold_for, poll_until, rounds};
 use rand_chacha::ChaCha8Rng;
-use rand_core::{RngCore as _, SeedableRng as _};
+use rand_core::{Rng as _, SeedableRng as _};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 

@@ -3,7 +3,7 @@
 
 use super::{Call, Operation, Phase, Reply, check};
 use crate::scenarios::support::rounds;
-use rand_core::{RngCore as _, SeedableRng as _};
+use rand_core::{Rng as _, SeedableRng as _};
 use std::time::Duration;
 
 fn at(millis: u64) -> Duration {

@@ -11,7 +11,7 @@ use super::process::Process;
 use super::shim::{self, Loss, Machine, Setting};
 use super::statements::Kind;
 use super::{bucket, poll_for, poll_until, programs, rounds};
-use rand_core::RngCore;
+use rand_core::Rng;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -348,7 +348,7 @@ impl Cluster {
 
     /// Cuts the power of coordinators, preferably while they wait for their disks. Needs a plan
     /// with `has_machines`.
-    pub(crate) fn lose_power(&mut self, hosts: &[String], rng: &mut impl RngCore) -> Loss {
+    pub(crate) fn lose_power(&mut self, hosts: &[String], rng: &mut impl Rng) -> Loss {
         hosts.iter().for_each(|host| self.machine(host).set(Setting::FsyncMillis, 50));
         std::thread::sleep(Duration::from_millis(60));
         hosts.iter().for_each(|host| self.kill(host));

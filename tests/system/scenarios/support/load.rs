@@ -5,7 +5,7 @@ use super::client::Client;
 use super::statements::Kind;
 use super::{Plan, poll_until};
 use crate::scenarios::history::{Call, Phase, Recorder, Reply};
-use rand_core::{RngCore as _, SeedableRng as _};
+use rand_core::{Rng as _, SeedableRng as _};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};

@@ -2,7 +2,7 @@
 //! the C library (`shim.c`).
 
 use super::lab::run;
-use rand_core::RngCore;
+use rand_core::Rng;
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
@@ -126,7 +126,7 @@ impl Machine {
     /// Changes the data to what a power failure would have left. Each page that was written but not
     /// fsynced is kept or lost, as if the disk had been writing at that moment. The latest renames
     /// may be undone. The process must have been killed before.
-    pub(crate) fn lose_power(&self, rng: &mut impl RngCore) -> Loss {
+    pub(crate) fn lose_power(&self, rng: &mut impl Rng) -> Loss {
         let mut loss = Loss::default();
         let folders = folders_in(&self.data);
         for folder in &folders {
@@ -150,7 +150,7 @@ impl Machine {
             .for_each(|entry| fs::remove_file(entry.path()).unwrap());
     }
 
-    fn undo_renames(&self, folder: &Path, rng: &mut impl RngCore) -> usize {
+    fn undo_renames(&self, folder: &Path, rng: &mut impl Rng) -> usize {
         let inode = inode(folder);
         let record = |number: usize| self.journal.join(format!("rename-{inode}-{number}"));
         let count = (0..).take_while(|number| record(*number).exists()).count();
@@ -168,7 +168,7 @@ impl Machine {
         count - kept
     }
 
-    fn undo_writes(&self, path: &Path, rng: &mut impl RngCore) -> usize {
+    fn undo_writes(&self, path: &Path, rng: &mut impl Rng) -> usize {
         let about = fs::metadata(path).unwrap();
         let born = about.created().unwrap().duration_since(UNIX_EPOCH).unwrap().as_nanos();
         let name = self.journal.join(format!("{}-{born}", inode(path)));

@@ -181,7 +181,7 @@ impl Statements {
             let told =
                 client.get(&format!("/api/v1/circuits/{circuit}/verifying-key")).unwrap().body;
             let bytes = hex::decode(told["verifying_key"].as_str().unwrap()).unwrap();
-            let digest = zkpnet_proof::VerifyingKey::from_bytes(&bytes).unwrap().digest();
+            let digest = zkpnet_proof::VerifyingKey::from_bellman(&bytes).unwrap().digest();
             (digest.to_string(), ReferenceVerifier::from_bytes(&bytes).unwrap())
         })
     }

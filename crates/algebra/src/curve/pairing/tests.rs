@@ -3,7 +3,7 @@
 use blstrs::{G2Projective, Scalar};
 use ff::Field;
 use rand_chacha::ChaCha20Rng;
-use rand_core::{RngCore, SeedableRng};
+use rand_core::{Rng, SeedableRng};
 
 use super::*;
 

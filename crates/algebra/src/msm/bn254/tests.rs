@@ -1,6 +1,7 @@
 //! Multiplications on BN254 with every adder, with and without tables, and the parts of scalars.
 //! They are compared with arkworks.
 
+use crate::random::Sample;
 use ark_bn254::{Fr, G1Affine, G1Projective, G2Affine, G2Projective};
 use ark_ec::{AffineRepr, CurveGroup};
 use ark_ff::{AdditiveGroup, Field, PrimeField};
@@ -51,7 +52,7 @@ fn edge_scalar() -> impl Strategy<Value = Fr> {
 
 fn points<P: CurveGroup<ScalarField = Fr>>(count: usize, seed: u64) -> Vec<P::Affine> {
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
-    let (mut point, step) = (P::rand(&mut rng), P::rand(&mut rng));
+    let (mut point, step) = (P::sample(&mut rng), P::sample(&mut rng));
     let next = |i: usize| {
         point = if i.is_multiple_of(7) { point.double() } else { point + step };
         point.into_affine()

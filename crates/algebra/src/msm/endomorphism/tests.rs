@@ -2,10 +2,10 @@
 
 use blstrs::Scalar;
 use ff::{Field, PrimeField};
-use group::prime::PrimeCurveAffine;
+use group::CurveAffine;
 use group::{Curve as _, Group};
 use rand_chacha::ChaCha8Rng;
-use rand_core::{RngCore, SeedableRng};
+use rand_core::{Rng, SeedableRng};
 
 use super::*;
 use crate::curve::bls12_381::BlstCurve;

@@ -9,7 +9,7 @@ use ark_bn254::Bn254;
 use super::*;
 use crate::curve::bls12_381::G1;
 use crate::groups::{self, Groups};
-use crate::ntt;
+use crate::{Instructions, ntt};
 
 const ALL: [Instructions; 3] = [Instructions::Best, Instructions::Avx2, Instructions::Portable];
 

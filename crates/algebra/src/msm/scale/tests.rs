@@ -1,8 +1,9 @@
 //! Compares products with those of doubling and adding, in all groups and with every adder.
 
+use crate::random::Sample;
 use ark_bls12_381::Bls12_381;
 use ark_bn254::Bn254;
-use ark_ff::{PrimeField, UniformRand};
+use ark_ff::PrimeField;
 
 use super::*;
 use crate::Instructions;
@@ -21,7 +22,7 @@ pub(in crate::msm) fn scalars<F: PrimeField>() -> Vec<F> {
     for turns in 0..12 {
         let others = [F::ONE, F::from(2 + turns), F::from(2).pow([21 * turns + 3]), F::ONE - root];
         scalars.extend(others.map(|other| other * root.pow([turns])));
-        scalars.push(<F as UniformRand>::rand(&mut rng));
+        scalars.push(<F as Sample>::sample(&mut rng));
     }
     scalars
 }
@@ -54,7 +55,7 @@ fn products_are_right_in_all_groups() {
 fn assert_parts_are_short<F: PrimeField, C: Split>() {
     let integer = |scalar: F| std::array::from_fn(|i| scalar.into_bigint().as_ref()[i]);
     let mut rng = cases::rng(2);
-    let random = (0..2000).map(|_| <F as UniformRand>::rand(&mut rng));
+    let random = (0..2000).map(|_| <F as Sample>::sample(&mut rng));
     for scalar in scalars::<F>().into_iter().chain(random) {
         for part in C::parts(&integer(scalar)) {
             assert!(base::<C>().digits(part).count() <= if C::HAS_PSI { 33 } else { 43 });

@@ -3,7 +3,7 @@
 use std::array::from_fn;
 
 use rand_chacha::ChaCha20Rng;
-use rand_core::{OsRng, SeedableRng};
+use rand_core::SeedableRng;
 
 use super::digits::{self, DIGITS_MAX, Digit, ENTRIES};
 use super::ladder::{Apply, Fetch, LANES, Lanewise, Operation, Points, Slot, Source};
@@ -45,7 +45,7 @@ where
         let simd = self.0;
         let groups = points.len().div_ceil(LANES);
         let mut slots = [Slot::<S, K>::BLANK; SLOTS];
-        let rng = ChaCha20Rng::from_rng(OsRng).ok()?;
+        let rng = ChaCha20Rng::try_from_rng(&mut getrandom::SysRng).ok()?;
         let mut batch = Batch { simd, slots: &mut slots[..groups], rng };
         let images = |map: fn(&Affine<C::Field>) -> Affine<C::Field>| packed(simd, points, map);
         let originals = images(|point| *point);

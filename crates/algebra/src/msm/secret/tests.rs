@@ -2,9 +2,10 @@
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use crate::random::Sample;
 use ark_bls12_381::Bls12_381;
 use ark_bn254::Bn254;
-use ark_ff::{PrimeField, UniformRand};
+use ark_ff::PrimeField;
 
 use super::*;
 use crate::field::Prime254;
@@ -23,9 +24,9 @@ macro_rules! in_all_groups {
     }};
 }
 
-fn random<F: UniformRand>() -> [F; 2] {
+fn random<F: Sample>() -> [F; 2] {
     let mut rng = cases::rng(1);
-    [F::rand(&mut rng), F::rand(&mut rng)]
+    [F::sample(&mut rng), F::sample(&mut rng)]
 }
 
 /// The products by the code for public scalars.

@@ -4,7 +4,7 @@
 //! those of real points never are.
 
 use ark_bn254::Fq;
-use rand_core::RngCore;
+use rand_core::Rng;
 
 use crate::Instructions;
 use crate::curve::{Affine, bls12_381, bn254};

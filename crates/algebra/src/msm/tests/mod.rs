@@ -7,7 +7,7 @@ mod bounds;
 
 use blstrs::{G1Projective, Scalar};
 use ff::{Field, PrimeField};
-use group::prime::PrimeCurveAffine;
+use group::CurveAffine;
 use group::{Curve as _, Group};
 use proptest::prelude::{Just, Strategy, any, prop, prop_oneof, proptest};
 use rand_chacha::ChaCha8Rng;
@@ -156,7 +156,7 @@ fn lengths_around_powers_of_two_agree_with_blst() {
     for length in [0, 1, 2, 3, 7, 8, 9, 255, 256, 257, 2047, 2048, 2049] {
         let points = points::<G1>(length, 4);
         let scalars: Vec<Scalar> = (0..length).map(|_| Scalar::random(&mut rng)).collect();
-        let projective: Vec<G1Projective> = points.iter().map(PrimeCurveAffine::to_curve).collect();
+        let projective: Vec<G1Projective> = points.iter().map(CurveAffine::to_curve).collect();
         let expected = if length == 0 {
             G1Projective::identity()
         } else {
@@ -234,7 +234,7 @@ proptest! {
         seed in any::<u64>(),
     ) {
         let mut points = points::<G1>(scalars.len(), seed);
-        points.iter_mut().skip(3).step_by(11).for_each(|it| *it = PrimeCurveAffine::identity());
+        points.iter_mut().skip(3).step_by(11).for_each(|it| *it = CurveAffine::identity());
         for instructions in [Instructions::Best, Instructions::Avx2, Instructions::Portable] {
             let mut products: Vec<_> = points.iter().map(G1::coordinates).collect();
             G1::backend(instructions).scale(&mut products, &integers(&scalars));
@@ -295,7 +295,7 @@ fn many_bases_are_summed_a_few_windows_at_a_time() {
     let distinct = points::<G1>(101, 3);
     let len = (1 << 16) + 7;
     let mut points: Vec<_> = distinct.iter().copied().cycle().take(len).collect();
-    points[5] = PrimeCurveAffine::identity();
+    points[5] = CurveAffine::identity();
     // Every length of a scalar, with and without a carry into the next window.
     let powers = std::iter::successors(Some(Scalar::ONE), |power| Some(power.double())).take(255);
     let edges =
@@ -334,7 +334,7 @@ fn many_threads_get_smaller_tasks_and_the_same_sum() {
 fn repeated_long_values_of_wires_give_the_same_sum() {
     let mut points = points::<G1>(12_000, 8);
     // The first group cancels, and another has a point at infinity.
-    (points[10], points[20]) = (points[0], PrimeCurveAffine::identity());
+    (points[10], points[20]) = (points[0], CurveAffine::identity());
     let bases = Bases::<G1>::new(&points, Instructions::Best);
     for (distinct, others, is_taken) in [(7, 1, true), (41, 0, true), (1999, 1, false)] {
         let value = |i: u64| {

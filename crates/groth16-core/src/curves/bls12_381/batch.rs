@@ -21,7 +21,7 @@
 use blstrs::{G1Affine, Scalar};
 use ff::Field;
 use group::Curve;
-use rand_core::CryptoRngCore;
+use rand_core::CryptoRng;
 use rayon::prelude::*;
 use zkpnet_algebra::curve::pairing::{
     Lines, MillerValue, Target, miller_loop, miller_loop_of_lines, short_multiple, sum_of_multiples,
@@ -46,7 +46,7 @@ enum Suspicion {
 
 impl PreparedKey {
     /// Returns for each claim whether it holds.
-    pub fn verify_batch(&self, claims: &[Claim], rng: &mut dyn CryptoRngCore) -> Vec<bool> {
+    pub fn verify_batch(&self, claims: &[Claim], rng: &mut dyn CryptoRng) -> Vec<bool> {
         self.verdicts(claims, Suspicion::None, rng)
     }
 
@@ -54,7 +54,7 @@ impl PreparedKey {
         &self,
         claims: &[Claim],
         suspicion: Suspicion,
-        rng: &mut dyn CryptoRngCore,
+        rng: &mut dyn CryptoRng,
     ) -> Vec<bool> {
         if claims.len() > 1 && suspicion == Suspicion::None && self.all_hold(claims, rng) {
             return vec![true; claims.len()];
@@ -71,7 +71,7 @@ impl PreparedKey {
     }
 
     /// Returns whether a random combination of the claims holds.
-    fn all_hold(&self, claims: &[Claim], rng: &mut dyn CryptoRngCore) -> bool {
+    fn all_hold(&self, claims: &[Claim], rng: &mut dyn CryptoRng) -> bool {
         let factors: Vec<u128> = claims.iter().map(|_| factor(rng)).collect();
         let scalars: Vec<Scalar> = factors.iter().map(|factor| to_scalar(*factor)).collect();
         let total: Scalar = scalars.iter().sum();
@@ -119,7 +119,7 @@ pub fn is_in_pool() -> bool {
 }
 
 /// A random number of 128 bits. It is never 0, because 0 would leave out the proof.
-fn factor(rng: &mut dyn CryptoRngCore) -> u128 {
+fn factor(rng: &mut dyn CryptoRng) -> u128 {
     loop {
         let mut bytes = [0; 16];
         rng.fill_bytes(&mut bytes);

@@ -13,8 +13,8 @@ use ark_ec::pairing::PairingOutput;
 use ark_ff::BigInt;
 use blst::{blst_fp, blst_fp2, blst_fr};
 use blstrs::Scalar;
-use group::prime::PrimeCurveAffine;
-use rand_core::{CryptoRng, RngCore};
+use group::CurveAffine;
+use rand_core::CryptoRng;
 use zkpnet_algebra::curve::bls12_381::{G1, G2};
 use zkpnet_algebra::curve::pairing::miller_loop;
 use zkpnet_algebra::curve::{Affine, Curve as _};
@@ -41,7 +41,7 @@ impl Engine for Bls12_381 {
     }
 
     fn decode(bytes: &[u8]) -> Option<Result<Proof<Self>, &'static str>> {
-        fn finite<P: PrimeCurveAffine>(point: impl Into<Option<P>>) -> Option<P> {
+        fn finite<P: CurveAffine>(point: impl Into<Option<P>>) -> Option<P> {
             point.into().filter(|point| !bool::from(point.is_identity()))
         }
         let (a, rest) = bytes.split_first_chunk()?;
@@ -155,7 +155,7 @@ impl PreparedVerifyingKey<Bls12_381> for PreparedKey {
     fn verify_batch(
         &self,
         claims: Vec<(Proof<Bls12_381>, Vec<Fr>)>,
-        rng: &mut (impl RngCore + CryptoRng),
+        rng: &mut impl CryptoRng,
     ) -> Vec<bool> {
         let claims: Vec<_> = claims.iter().map(|(proof, signals)| claim(proof, signals)).collect();
         PreparedKey::verify_batch(self, &claims, rng)

@@ -3,7 +3,7 @@
 use ark_bn254::{Fr, G1Affine, G1Projective, g1};
 use ark_ec::scalar_mul::glv::GLVConfig as _;
 use ark_ff::AdditiveGroup as _;
-use rand_core::{CryptoRng, RngCore};
+use rand_core::CryptoRng;
 
 /// The scalar `low + high λ`, where λ is a cube root of unity. No two factors have the same scalar,
 /// because each solution of `a + b λ = 0` has a part above 2^126. So there are 2^128 − 1 of them.
@@ -15,7 +15,7 @@ pub(super) struct Factor {
 
 impl Factor {
     /// It is never 0, because 0 would leave out what it multiplies.
-    pub(super) fn random(rng: &mut (impl RngCore + CryptoRng)) -> Self {
+    pub(super) fn random(rng: &mut impl CryptoRng) -> Self {
         loop {
             let factor = Self { low: rng.next_u64(), high: rng.next_u64() };
             if factor.low | factor.high != 0 {

@@ -9,9 +9,10 @@ use crate::curves::{PreparedVerifyingKey as _, Proof, VerifyingKey};
 use ark_bn254::{Bn254, Fq2, Fr, G1Affine, G1Projective, G2Affine, g2};
 use ark_ec::pairing::Pairing;
 use ark_ec::{AffineRepr, CurveConfig, CurveGroup};
-use ark_ff::{BigInt, BigInteger, PrimeField, UniformRand, Zero};
+use ark_ff::{BigInt, BigInteger, PrimeField, Zero};
 use rand_chacha::ChaCha20Rng;
 use rand_core::SeedableRng;
+use zkpnet_algebra::random::Sample;
 
 /// The curve's order has no square factor, so ψ multiplies all points of one prime order by the
 /// same number. One point of each order therefore covers the whole curve.
@@ -28,7 +29,7 @@ fn the_subgroup_check_refuses_each_prime_order_of_the_cofactor() {
     let times = |point: G2Affine, factor: &BigInt<4>| point.mul_bigint(factor).into_affine();
     let on_curve = |x: u64| G2Affine::get_point_from_x_unchecked(Fq2::from(x), true);
     let outside = times((1..).find_map(on_curve).unwrap(), &Fr::MODULUS);
-    let inside = G2Affine::rand(&mut ChaCha20Rng::seed_from_u64(1));
+    let inside = G2Affine::sample(&mut ChaCha20Rng::seed_from_u64(1));
     assert!(is_in_subgroup(&inside) && is_in_subgroup(&G2Affine::zero()));
     for prime in &primes {
         let point = primes.iter().filter(|other| *other != prime).fold(outside, times);
@@ -41,7 +42,7 @@ fn the_subgroup_check_refuses_each_prime_order_of_the_cofactor() {
 #[test]
 fn the_miller_loops_give_the_product_of_the_pairings() {
     let mut rng = ChaCha20Rng::seed_from_u64(2);
-    let mut random = || (G1Projective::rand(&mut rng) * Fr::from(3), G2Affine::rand(&mut rng));
+    let mut random = || (G1Projective::sample(&mut rng) * Fr::from(3), G2Affine::sample(&mut rng));
     let (left, right) = random();
     let odd = [(left, right), (left, right), (left, -right), (G1Projective::zero(), right)];
     let pairs: Vec<_> = odd.into_iter().chain([(left, G2Affine::zero()), random()]).collect();
@@ -85,10 +86,10 @@ fn one_thread_and_two_give_the_same_verdicts() {
 #[test]
 fn a_factor_multiplies_a_point_by_its_scalar() {
     let mut rng = ChaCha20Rng::seed_from_u64(3);
-    let point = G1Affine::rand(&mut rng);
+    let point = G1Affine::sample(&mut rng);
     let extremes = [(1, 0), (0, 1), (u64::MAX, u64::MAX), (1 << 63, 1)];
     let mut terms = extremes.map(|(low, high)| (point, Factor { low, high })).to_vec();
-    for point in [-point, G1Affine::zero(), G1Affine::rand(&mut rng)] {
+    for point in [-point, G1Affine::zero(), G1Affine::sample(&mut rng)] {
         terms.push((point, Factor::random(&mut rng)));
     }
     let product = |(point, factor): &(G1Affine, Factor)| *point * factor.scalar();

@@ -3,7 +3,7 @@
 use ark_bn254::{Bn254, Fq12, Fr, G1Affine, G1Projective, G2Affine};
 use ark_ec::VariableBaseMSM;
 use ark_ff::{AdditiveGroup, Field};
-use rand_core::{CryptoRng, RngCore};
+use rand_core::CryptoRng;
 use zkpnet_algebra::curve::bn254::G1;
 
 use super::factor::{Factor, sum_of_multiples};
@@ -71,7 +71,7 @@ impl PreparedVerifyingKey<Bn254> for PreparedKey {
     fn verify_batch(
         &self,
         claims: Vec<(Proof<Bn254>, Vec<Fr>)>,
-        rng: &mut (impl RngCore + CryptoRng),
+        rng: &mut impl CryptoRng,
     ) -> Vec<bool> {
         let mut verdicts = Vec::with_capacity(claims.len());
         for claims in claims.chunks(BATCH) {
@@ -103,11 +103,7 @@ impl PreparedKey {
         G1::sum_of_multiples(&Vec::from_iter(points.zip(scalars)))
     }
 
-    fn all_hold(
-        &self,
-        claims: &[(Proof<Bn254>, Vec<Fr>)],
-        rng: &mut (impl RngCore + CryptoRng),
-    ) -> bool {
+    fn all_hold(&self, claims: &[(Proof<Bn254>, Vec<Fr>)], rng: &mut impl CryptoRng) -> bool {
         let in_g2: Vec<G2Affine> = claims.iter().map(|(proof, _)| proof.b).collect();
         let Some((key, lines)) = self.lines.as_ref().zip(Lines::of_each(&in_g2)) else {
             return false;

@@ -1,7 +1,8 @@
 //! When a key gets its tables, and when it loses them.
 
 use super::*;
-use rand_core::OsRng;
+use getrandom::SysRng;
+use rand_core::UnwrapErr;
 use std::fs::File;
 use std::path::Path;
 use zkpnet_circom::{Witness, Zkey};
@@ -14,7 +15,9 @@ fn used_key(tables: &Tables) -> Arc<Prover> {
     let open = |name: &str| File::open(file(name)).unwrap();
     let key = Zkey::open(open("circuit.zkey")).unwrap();
     let prover = Prover::open(None, key, PointChecks::AlreadyDone, TestKeys::Refuse).unwrap();
-    prover.prove(&Witness::read(open("circuit.wtns")).unwrap(), &mut OsRng, &Stop::new()).unwrap();
+    prover
+        .prove(&Witness::read(open("circuit.wtns")).unwrap(), &mut UnwrapErr(SysRng), &Stop::new())
+        .unwrap();
     let prover = Arc::new(prover);
     tables.add(&prover);
     prover
@@ -40,7 +43,7 @@ fn tables_bytes_in_the_end(key: &Arc<Prover>) -> u64 {
 fn a_key_gets_tables_after_enough_proofs_and_only_while_none_runs() {
     let tables = with_budget(1 << 30);
     let key = used_key(tables);
-    count_proofs(tables, &key, Prover::PROOFS_BEFORE_TABLES - 1);
+    count_proofs(tables, &key, PROOFS_TO_EARN - 1);
     assert_eq!(tables_bytes_in_the_end(&key), 0);
     let running = tables.begin_proof(&key);
     count_proofs(tables, &key, 1);
@@ -54,7 +57,7 @@ fn tables_give_way_to_a_load_in_the_order_of_use_and_must_be_earned_again() {
     let tables = with_budget(1 << 30);
     let keys = [used_key(tables), used_key(tables)];
     for key in &keys {
-        count_proofs(tables, key, Prover::PROOFS_BEFORE_TABLES);
+        count_proofs(tables, key, PROOFS_TO_EARN);
         assert!(tables_bytes_in_the_end(key) > 0);
     }
     count_proofs(tables, &keys[0], 1);
@@ -64,7 +67,7 @@ fn tables_give_way_to_a_load_in_the_order_of_use_and_must_be_earned_again() {
     assert_eq!(have_tables(), [true, true]);
     tables.make_way_for(|| free + 1);
     assert_eq!(have_tables(), [true, false]);
-    count_proofs(tables, &keys[1], Prover::PROOFS_BEFORE_TABLES - 1);
+    count_proofs(tables, &keys[1], PROOFS_TO_EARN - 1);
     assert!(tables.evict() && !tables.evict());
     assert_eq!(have_tables(), [false, false]);
 }
@@ -73,8 +76,8 @@ fn tables_give_way_to_a_load_in_the_order_of_use_and_must_be_earned_again() {
 fn a_full_budget_gives_no_tables_and_those_of_a_worker_stay() {
     let tables = with_budget(0);
     let [ours, workers] = [used_key(tables), used_key(tables)];
-    workers.make_gaining_tables(u64::MAX, &|| ());
-    count_proofs(tables, &ours, Prover::PROOFS_BEFORE_TABLES);
+    workers.tables().make(Coverage::Gaining, u64::MAX, &|| ());
+    count_proofs(tables, &ours, PROOFS_TO_EARN);
     assert_eq!(tables_bytes_in_the_end(&ours), 0);
     assert!(!tables.evict() && workers.tables_bytes() > 0);
 }

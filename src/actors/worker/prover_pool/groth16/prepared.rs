@@ -3,10 +3,10 @@
 
 use super::super::{Made, Prove};
 use super::{Groth16Prover, confirm, stopped};
-use crate::runtime::on_idle_thread;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
+use zkpnet_actors::runtime::on_idle_thread;
 use zkpnet_groth16::KeygenProgress;
 use zkpnet_ledger::{Digest, FailureCause, FailureKind, PreparationJob};
 use zkpnet_proof::Stop;
@@ -181,10 +181,10 @@ impl Groth16Prover {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::coordinator::worker_registry::Hints;
-    use crate::worker::prover_pool::ProofMaker;
-    use crate::worker::prover_pool::steps::take_gpu_time;
+    use crate::prover_pool::ProofMaker;
+    use crate::prover_pool::steps::take_gpu_time;
     use std::path::Path;
+    use zkpnet_actors::coordinator::worker_registry::Hints;
     use zkpnet_ledger::CircuitId;
     use zkpnet_proof::{CircuitInput, UserInput};
     use zkpnet_store::Store;

@@ -1,4 +1,4 @@
-//! A proof that this process has verified. Only the key code creates a `CheckedProof`, and it is
+//! A proof that this process has verified. Only this crate creates a `CheckedProof`, and it is
 //! never received over a network. Other code in the process can therefore rely on it, and need not
 //! compute the pairing again.
 
@@ -19,7 +19,7 @@ pub struct CheckedProof {
 impl CheckedProof {
     /// The caller has verified the proof with the verifying key of this digest, for these public
     /// inputs. `took` is the duration of the check.
-    pub(super) fn new(
+    pub(crate) fn new(
         proof: ProofBytes,
         key: Digest,
         public_inputs: Vec<Bytes32>,
