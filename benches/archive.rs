@@ -16,7 +16,7 @@ use postgres::{Archive as _, Postgres, PostgresOptions};
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 use uuid::Uuid;
-use zkpnet_archive::{ArchiveItem, ArchivePlace, ArchiveStore, ItemContent};
+use zkpnet_archive::{ArchiveItem, ArchivePosition, ArchiveStore, ItemContent};
 use zkpnet_ledger::{CircuitId, TaskFilter, TaskId, TaskStatus, TenantId, Term, UnixMillis};
 
 const TASKS: u64 = 1_000_000;
@@ -30,7 +30,7 @@ const CLIENTS: usize = 4;
 #[derive(Clone)]
 enum Question {
     Get(Vec<TaskId>),
-    List { filter: TaskFilter, places: Vec<Option<ArchivePlace>> },
+    List { filter: TaskFilter, positions: Vec<Option<ArchivePosition>> },
 }
 
 impl Question {
@@ -40,8 +40,8 @@ impl Question {
                 let found = store.task(TenantId::DEFAULT, ids[turn % ids.len()]).await.unwrap();
                 usize::from(found.is_some())
             }
-            Self::List { filter, places } => {
-                let before = places[turn % places.len()];
+            Self::List { filter, positions } => {
+                let before = positions[turn % positions.len()];
                 store.list(TenantId::DEFAULT, filter, before, PAGE).await.unwrap().len()
             }
         }
@@ -56,8 +56,8 @@ fn questions(server: &Postgres, tasks: u64) -> Vec<(&'static str, Question)> {
     let anywhere: Vec<_> = (0..997)
         .map(|i| i * 7_919 % tasks)
         .map(|i| match i <= tasks / 5 {
-            true => Some(ArchivePlace { epoch: 1, sequence: i }),
-            false => Some(ArchivePlace { epoch: 2, sequence: i - tasks / 5 }),
+            true => Some(ArchivePosition { epoch: 1, sequence: i }),
+            false => Some(ArchivePosition { epoch: 2, sequence: i - tasks / 5 }),
         })
         .collect();
     let circuit = |name: &str| Some(CircuitId::new(name).unwrap());
@@ -72,9 +72,9 @@ fn questions(server: &Postgres, tasks: u64) -> Vec<(&'static str, Question)> {
         ..all.clone()
     };
     let recent = TaskFilter { since: minutes_ago(1), ..all.clone() };
-    let list = |filter: &TaskFilter, places: &[Option<ArchivePlace>]| Question::List {
+    let list = |filter: &TaskFilter, positions: &[Option<ArchivePosition>]| Question::List {
         filter: filter.clone(),
-        places: places.to_vec(),
+        positions: positions.to_vec(),
     };
     let first = [None];
     vec![
@@ -106,7 +106,8 @@ async fn measure(
 ) -> (Vec<Duration>, usize) {
     let clients: Vec<_> = (0..clients)
         .map(|client| {
-            let (store, question) = (store.clone(), question.clone());
+            let store = store.clone();
+            let question = question.clone();
             tokio::spawn(async move {
                 let mut times = Vec::with_capacity(TIMES);
                 let mut shown = 0;
@@ -119,7 +120,8 @@ async fn measure(
             })
         })
         .collect();
-    let (mut times, mut shown) = (Vec::new(), 0);
+    let mut times = Vec::new();
+    let mut shown = 0;
     for client in clients {
         let (of_client, shown_to_client) = client.await.unwrap();
         times.extend(of_client);
@@ -208,10 +210,8 @@ async fn main() {
     let size = |what: &str| server.sql("archive", &format!("SELECT pg_size_pretty({what})"));
     println!("database {}", size("pg_database_size('archive')"));
     for table in ["tasks", "attempts"] {
-        let (rows, indexes) = (
-            size(&format!("pg_table_size('{table}')")),
-            size(&format!("pg_indexes_size('{table}')")),
-        );
+        let rows = size(&format!("pg_table_size('{table}')"));
+        let indexes = size(&format!("pg_indexes_size('{table}')"));
         println!("  {table}: rows {rows}, indexes {indexes}");
     }
     let questions = questions(&server, tasks);

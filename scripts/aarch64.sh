@@ -66,7 +66,7 @@ test_crates() {
 }
 
 install_packages >&2
-scripts/parts.sh --target "$target" || fail "missing: Rust's target $target"
+scripts/install-tools.sh --target "$target" || fail "missing: Rust's target $target"
 case ${1:-} in
     --crates) test_crates "${@:2}" ;;
     --program)

@@ -21,7 +21,7 @@ fi
 cd "$(dirname "$0")/.."
 
 # The interpreter takes only modules that circom has made.
-CIRCOM_MODULES="$(scripts/parts.sh --generators)"
+CIRCOM_MODULES="$(scripts/install-tools.sh --generators)"
 
 # The files with which each target begins.
 declare -A seeds=(

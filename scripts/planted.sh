@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Shows that the tests can fail. Enables one planted defect (src/planted) at a time. The test for
+# Shows that the tests can fail. Enables one planted defect (src/failpoints) at a time. The test for
 # this defect must then fail, and for the expected reason. The last line counts the defects in the
 # format of a test runner.
 #

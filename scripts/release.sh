@@ -118,7 +118,7 @@ build() {
 wasm() {
     local file
     if [ "${WASM_IS_BUILT:-}" != 1 ]; then
-        scripts/parts.sh --bindings
+        scripts/install-tools.sh --bindings
         scripts/wasm.sh || fail "scripts/wasm.sh did not build the prover for browsers"
     fi
     for file in bindings/node/dist/{module.js,browser.js,browser.mjs}; do
@@ -166,7 +166,7 @@ systems() {
     native "$1/aarch64-apple-darwin" macos-arm64
     native "$1/x86_64-apple-darwin" macos-x64
     native "$1/x86_64-pc-windows-msvc" windows-x64 .exe
-    scripts/parts.sh --systems
+    scripts/install-tools.sh --systems
     scripts/systems/musl.sh "$out"
     (cd "$out" && sha256sum -- * > SHA256SUMS-systems)
 }
@@ -321,7 +321,7 @@ if [ "$machine" = x86_64 ]; then
     chart "$out"
 fi
 scripts/libraries.sh "$temporary" "$out"
-scripts/parts.sh --bindings
+scripts/install-tools.sh --bindings
 scripts/ci/bindings.sh "$out"
 
 programs "linux$suffix" "$program" "$program-bench"

@@ -26,7 +26,7 @@ for step; do
             done
             ;;
         macos | windows | musl)
-            scripts/parts.sh --systems
+            scripts/install-tools.sh --systems
             "scripts/systems/$step.sh"
             ;;
         *) echo "usage: $0 [types | macos | windows | musl | quick]…" >&2; exit 2 ;;

@@ -79,8 +79,8 @@ if [ "$part" = peers ]; then
     run 1h tests/peers/run.py
     exit "$status"
 fi
-scripts/parts.sh --check
-eval "$(scripts/parts.sh --environment)"
+scripts/install-tools.sh --check
+eval "$(scripts/install-tools.sh --environment)"
 target="$(realpath -m "${CARGO_TARGET_DIR:-target}")"
 export ZKPNET_EVM="$target/debug/evm"
 # For rustc's allocator, jemalloc. With huge pages, large crates compile faster.
@@ -99,10 +99,10 @@ if [ -n "$long${ZKPNET_SOLAR:-}" ] && wants libraries; then ZKPNET_SOLAR="$(scri
 export ZKPNET_RELEASED ZKPNET_SOLAR
 
 # The installation mostly waits for downloads, so it runs beside the build.
-if wants "${!tests[@]}" sanitize from-git; then timeout --foreground --verbose 1h scripts/parts.sh < /dev/null & else true & fi
+if wants "${!tests[@]}" sanitize from-git; then timeout --foreground --verbose 1h scripts/install-tools.sh < /dev/null & else true & fi
 installation=$!
 if wants default; then run "$([ -n "$long" ] && echo 4h || echo 1h)" cargo test --quiet --no-fail-fast; fi
-wait "$installation" || { echo "FAILED  scripts/parts.sh, so the system tests cannot run" >&2; exit 1; }
+wait "$installation" || { echo "FAILED  scripts/install-tools.sh, so the system tests cannot run" >&2; exit 1; }
 
 if wants libraries; then run 30m scripts/ci/evm.sh; fi
 if [ -n "$long" ] && wants aarch64; then
@@ -114,7 +114,7 @@ if wants "${!tests[@]}"; then
     unless with_circom "circom on the PATH" command -v circom
     unless with_snarkjs "snarkjs on the PATH" command -v snarkjs
     unless with_solc "solc on the PATH" solc --version
-    unless with_targets "Rust's targets for macOS and Windows" scripts/parts.sh --target x86_64-pc-windows-msvc
+    unless with_targets "Rust's targets for macOS and Windows" scripts/install-tools.sh --target x86_64-pc-windows-msvc
     unless with_release "--long, or a release's program in ZKPNET_RELEASED" test -n "${ZKPNET_RELEASED:-}"
     unless with_solar "--long, or the Solidity compiler in ZKPNET_SOLAR" test -n "${ZKPNET_SOLAR:-}"
     unless with_aarch64 "--long" test -n "$long"

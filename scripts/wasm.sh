@@ -10,7 +10,7 @@ cd "$(dirname "$0")/.."
 target=wasm32-unknown-unknown
 [[ "$*" =~ ^(--clippy)?$ ]] || { echo "usage: $0 [--clippy]" >&2; exit 2; }
 
-if ! scripts/parts.sh --target "$target"; then
+if ! scripts/install-tools.sh --target "$target"; then
     echo "skipped: the build for $target, which needs that target of Rust"
     exit 77
 fi

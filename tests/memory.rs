@@ -79,9 +79,9 @@ struct Bits {
 
 impl Circuit<Scalar> for Bits {
     fn synthesize<CS: ConstraintSystem<Scalar>>(self, cs: &mut CS) -> Result<(), SynthesisError> {
-        for place in 0..self.count as u64 {
+        for index in 0..self.count as u64 {
             // About half of the bits are set, without a pattern.
-            let is_set = |seed: u64| (seed ^ place).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 63;
+            let is_set = |seed: u64| (seed ^ index).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 63;
             let value = self.seed.map(|seed| Scalar::from(is_set(seed)));
             let bit = cs.alloc(|| "bit", || value.ok_or(SynthesisError::AssignmentMissing))?;
             cs.enforce(|| "bit", |lc| lc + bit, |lc| lc + CS::one() - bit, |lc| lc);
@@ -94,7 +94,8 @@ impl Circuit<Scalar> for Bits {
 fn bytes_of_a_proof(prover: &Prover, circuit: impl Fn() -> AnyKind) -> u64 {
     let before = USED.load(Ordering::Relaxed);
     PEAK.store(before, Ordering::Relaxed);
-    let (rng, stop) = (&mut UnwrapErr(SysRng), Stop::new());
+    let rng = &mut UnwrapErr(SysRng);
+    let stop = Stop::new();
     match circuit() {
         AnyKind::Merkle(circuit) => drop(prover.prove(circuit, rng, &stop).unwrap()),
         AnyKind::Bits(circuit) => drop(prover.prove(circuit, rng, &stop).unwrap()),
@@ -207,8 +208,11 @@ fn squares(wires: u32) -> [Cursor<Vec<u8>>; 2] {
             matrix.push([Term { wire, coefficient: 0 }]);
         }
     }
-    let (curve, coefficients) = (Curve::Bn254, vec![std::array::from_fn(|i| u8::from(i == 0))]);
-    let (public_outputs, public_inputs, private_inputs) = (1, 0, 0);
+    let curve = Curve::Bn254;
+    let coefficients = vec![std::array::from_fn(|i| u8::from(i == 0))];
+    let public_outputs = 1;
+    let public_inputs = 0;
+    let private_inputs = 0;
     let r1cs = R1cs {
         curve,
         wires,
@@ -246,7 +250,8 @@ fn the_check_of_a_key_takes_only_a_few_bytes_more_for_each_wire() {
             pool.install(|| {
                 let mut r1cs = with_constraints.then(|| R1csFile::open(&mut r1cs).unwrap());
                 let mut key = Zkey::open(&mut key).unwrap();
-                let (progress, stop) = (KeygenProgress::default(), Stop::new());
+                let progress = KeygenProgress::default();
+                let stop = Stop::new();
                 let mut check = KeyCheck::new(r1cs.as_mut(), &mut key, &progress, &stop).unwrap();
                 assert_eq!(check.key(TestKeys::Refuse).unwrap().constraints, wires as usize - 2);
             });
@@ -264,7 +269,8 @@ fn the_check_of_a_key_takes_only_a_few_bytes_more_for_each_wire() {
 /// A witness of [`squares`], whose values are nearly all large.
 fn squared_again(wires: u32) -> Witness {
     let modulus = BigUint::from_bytes_le(Curve::Bn254.scalar_modulus());
-    let squares = std::iter::successors(Some(BigUint::from(3u8)), |it| Some(it * it % &modulus));
+    let squares =
+        std::iter::successors(Some(BigUint::from(3u8)), |power| Some(power * power % &modulus));
     let values = squares.take(wires as usize - 1).chain([1u8.into()]).map(|value| {
         let bytes = value.to_bytes_le();
         std::array::from_fn(|i| bytes.get(i).copied().unwrap_or(0))
@@ -280,8 +286,10 @@ fn the_estimate_for_a_large_key_is_close_above_the_peak_of_its_load_and_a_proof(
     let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
     // In a domain of 2^17, the phases of a proof run one after the other.
     let wires = 131_000;
-    let ([r1cs, mut key], witness) = (squares(wires), squared_again(wires));
-    let (r1cs, pool) = (R1cs::read(r1cs).unwrap(), ThreadPoolBuilder::new().num_threads(1));
+    let [r1cs, mut key] = squares(wires);
+    let witness = squared_again(wires);
+    let r1cs = R1cs::read(r1cs).unwrap();
+    let pool = ThreadPoolBuilder::new().num_threads(1);
     let mut key = Zkey::open(&mut key).unwrap();
     let estimate = circom::memory_to_prove_with(&mut key, Some(&r1cs.header()), 1).unwrap();
     let before = USED.load(Ordering::Relaxed);

@@ -319,8 +319,10 @@ fn the_programs_large_blocks_never_overlap_and_are_reused_only_as_zeros() {
     use rand_core::Rng as _;
     let allocator = zkpnet_allocator::Wiping(mimalloc::MiMalloc);
     let _serial = serial();
-    let (mut rng, mut blocks) = (ChaCha20Rng::seed_from_u64(3), Vec::new());
-    let (mut seen, mut reused) = (std::collections::BTreeSet::new(), 0);
+    let mut rng = ChaCha20Rng::seed_from_u64(3);
+    let mut blocks = Vec::new();
+    let mut seen = std::collections::BTreeSet::new();
+    let mut reused = 0;
     // There are more gaps between the blocks than the allocator has places for spares.
     for mark in (1..=u8::MAX).chain([0; 255]) {
         if mark != 0 {

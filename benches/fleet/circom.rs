@@ -21,7 +21,7 @@ use std::time::{Duration, Instant};
 use zkpnet_base::tls::ClusterToken;
 use zkpnet_ledger::CircuitId;
 use zkpnet_rpc::{ClientOptions, RemoteCoordinator};
-use zkpnet_test_support::lab::{Entrance, Lab, Place, proved};
+use zkpnet_test_support::lab::{Host, JoinMode, Lab, proved};
 use zkpnet_test_support::{Client, Process, poll_until, succeeded, zkpnet};
 
 const CLIENTS: u64 = 128;
@@ -69,9 +69,9 @@ fn submit(client: &Client, body: &str) -> String {
 }
 
 /// A real worker's CPU time for a warm task, and what it reports: the proof, then the signals.
-fn real_worker(lab: &Lab, places: &[Place], client: &Client, body: &str) -> (f64, Vec<u8>) {
+fn real_worker(lab: &Lab, hosts: &[Host], client: &Client, body: &str) -> (f64, Vec<u8>) {
     let settings = [("ZKPNET_PROVER__INSTRUCTIONS", "avx2".to_owned())];
-    let (worker, _) = lab.worker_with("real", places, &settings);
+    let (worker, _) = lab.worker_with("real", hosts, &settings);
     let task = proved(client, &submit(client, body));
     let cold = cpu_ms(&worker);
     let began = Instant::now();
@@ -104,7 +104,8 @@ fn fill_queue(address: &str, body: &str) {
 async fn empty_queue(options: ClientOptions, proof: Vec<u8>) {
     let tally = Arc::new(Tally::default());
     for number in 0..WORKERS {
-        let (circuit, proof) = (CircuitId::users("bench").unwrap(), proof.clone());
+        let circuit = CircuitId::users("bench").unwrap();
+        let proof = proof.clone();
         let worker = Simulated {
             number,
             capacity: 4,
@@ -125,7 +126,7 @@ async fn empty_queue(options: ClientOptions, proof: Vec<u8>) {
 
 pub(crate) fn run(folder: &Path) {
     let lab = Lab::new();
-    let places = lab.places(3, "coordinator");
+    let hosts = lab.hosts(3, "coordinator");
     let choice = std::env::var("ZKPNET_TASKS__CHECK_INPUTS").unwrap_or("worker".to_owned());
     let mut settings = vec![
         ("ZKPNET_TASKS__CHECK_INPUTS", choice),
@@ -133,33 +134,39 @@ pub(crate) fn run(folder: &Path) {
     ];
     let pools = ["ZKPNET_VERIFIER__THREADS", "ZKPNET_HTTP__WORKERS"];
     settings.extend(pools.into_iter().filter_map(|name| Some((name, std::env::var(name).ok()?))));
-    let start = |place| lab.coordinator_with(place, &Entrance::Founds(&places), &settings);
-    let coordinators: Vec<Process> = places.iter().map(start).collect();
-    let (_gateway, client) = lab.gateway(&places, &[]);
-    poll_until("the gateway", || client.get("/readyz").ok().filter(|it| it.status == 200));
+    let start = |host| lab.coordinator_with(host, &JoinMode::Founds(&hosts), &settings);
+    let coordinators: Vec<Process> = hosts.iter().map(start).collect();
+    let (_gateway, client) = lab.gateway(&hosts, &[]);
+    poll_until("the gateway", || {
+        client.get("/readyz").ok().filter(|response| response.status == 200)
+    });
     let mut add = zkpnet();
     add.args(["circuit", "add", "--name", "bench", "--server", client.address(), "--token-file"]);
-    let is_key = |file: std::fs::DirEntry| file.path().extension().is_some_and(|it| it == "zkey");
+    let is_key = |file: std::fs::DirEntry| {
+        file.path().extension().is_some_and(|extension| extension == "zkey")
+    };
     let has_key = folder.read_dir().unwrap().flatten().any(is_key);
     succeeded(add.arg(lab.path("token")).arg(folder).args((!has_key).then_some("--dev-key")));
     let inputs = std::fs::read_to_string(folder.join("input.json")).unwrap();
     let body = format!("{{\"inputs\":{inputs}}}");
-    let (worker_ms, proof) = real_worker(&lab, &places, &client, &body);
+    let (worker_ms, proof) = real_worker(&lab, &hosts, &client, &body);
 
-    let raft =
-        |place: &Place| -> Value { place.client().get("/health").unwrap().body["raft"].take() };
-    let at = places.iter().position(|place| raft(place)["is_leader"] == true).unwrap();
-    let (leader, term) = (&coordinators[at], raft(&places[at])["term"].take());
+    let raft = |host: &Host| -> Value { host.client().get("/health").unwrap().body["raft"].take() };
+    let at = hosts.iter().position(|host| raft(host)["is_leader"] == true).unwrap();
+    let leader = &coordinators[at];
+    let term = raft(&hosts[at])["term"].take();
     println!("a warm task takes a worker {worker_ms:.0} ms; the leader is process {}", leader.id());
     let show = |what: &str, ms: f64, tasks: u64| {
         let each = ms / tasks as f64;
         println!("{what:<32} {each:>7.3} ms a task, {:.4} of a worker's", each / worker_ms);
     };
-    let (before, threads, began) = (cpu_ms(leader), Threads::of(leader), Instant::now());
+    let before = cpu_ms(leader);
+    let threads = Threads::of(leader);
+    let began = Instant::now();
     fill_queue(client.address(), &body);
     show("accepting", cpu_ms(leader) - before, TASKS);
     let token = ClusterToken::from_text(std::fs::read_to_string(lab.path("token")).unwrap().trim());
-    let address = format!("127.0.0.1:{}", places[at].grpc);
+    let address = format!("127.0.0.1:{}", hosts[at].grpc);
     let options = ClientOptions { coordinators: vec![address], token, tls: None };
     let filling = began.elapsed();
     let gateway = client.address();
@@ -176,5 +183,5 @@ pub(crate) fn run(folder: &Path) {
     println!("{TASKS} tasks took {filling:.1?} to queue, and both rounds {:.1?}", began.elapsed());
     let failed = client.get("/api/v1/tasks?status=failed").unwrap().body["tasks"].take();
     assert_eq!(failed.as_array().map(Vec::len), Some(0), "{failed}");
-    assert_eq!(raft(&places[at])["term"], term, "there was an election");
+    assert_eq!(raft(&hosts[at])["term"], term, "there was an election");
 }

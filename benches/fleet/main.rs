@@ -121,8 +121,10 @@ async fn submit_all(raft: &RaftService, statement: &Arc<Statement>, data_key: &D
     let next = Arc::new(AtomicU64::new(0));
     let mut submitters = tokio::task::JoinSet::new();
     for _ in 0..SUBMITTERS {
-        let (raft, statement, data_key, next) =
-            (raft.clone(), statement.clone(), data_key.clone(), next.clone());
+        let raft = raft.clone();
+        let statement = statement.clone();
+        let data_key = data_key.clone();
+        let next = next.clone();
         submitters.spawn(async move {
             loop {
                 let number = next.fetch_add(1, Ordering::Relaxed);

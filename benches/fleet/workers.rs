@@ -8,7 +8,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 use tokio::sync::mpsc;
-use zkpnet_actors::coordinator::worker_registry::{Heartbeat, News, Order, Register, Report};
+use zkpnet_actors::coordinator::worker_registry::{
+    AttemptUpdate, Heartbeat, Order, Register, Report,
+};
 use zkpnet_actors::runtime::AskError;
 use zkpnet_ledger::{CircuitId, WorkerId};
 use zkpnet_worker::session::{CallError, Coordinator};
@@ -81,20 +83,21 @@ impl Simulated {
             tally.waits.fetch_add(1, Ordering::Relaxed);
             let span = proving_ms.end - proving_ms.start;
             let proving = Duration::from_millis(proving_ms.start + random.next_u64() % span);
-            let say = |news| Report {
+            let say = |update| Report {
                 worker: worker.clone(),
                 session: number,
                 task: assignment.task,
                 attempt: assignment.attempt,
-                news,
+                update,
                 cpu_ms: None,
-                effort: None,
+                resource_usage: None,
                 trace: None,
             };
-            let _ = coordinator.report(say(News::Started)).await;
+            let _ = coordinator.report(say(AttemptUpdate::Started)).await;
             tokio::time::sleep(proving).await;
             idle_since = Instant::now();
-            let report = say(News::Proven { proof: proof.clone(), proving, checked: None });
+            let report =
+                say(AttemptUpdate::Proven { proof: proof.clone(), proving, checked: None });
             let (coordinator, tally) = (coordinator.clone(), tally.clone());
             actix_rt::spawn(async move {
                 let mut result = coordinator.report(report.clone()).await;

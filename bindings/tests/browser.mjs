@@ -14,7 +14,7 @@ import { write } from "./registry.mjs";
 const [name, { CIRCOM_MODULES, ZKPNET_LONG }] = [process.argv[2], process.env];
 const DIST = "node_modules/snarkjs/dist";
 const POLICY = "script-src 'self' 'wasm-unsafe-eval'; worker-src blob:";
-const PUBLISHED = { skip: !CIRCOM_MODULES && "needs the generators that scripts/parts.sh downloads" };
+const PUBLISHED = { skip: !CIRCOM_MODULES && "needs the generators that scripts/install-tools.sh downloads" };
 const CURVES = ["bn128", "bls12381"];
 const hasFma = process.arch === "arm64" || / fma /.test(fs.readFileSync("/proc/cpuinfo", "utf8"));
 

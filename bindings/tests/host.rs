@@ -34,7 +34,8 @@ static IS_HOOKED: AtomicBool = AtomicBool::new(false);
 
 fn main() {
     panic::set_hook(Box::new(|_| IS_HOOKED.store(true, SeqCst)));
-    let (path, before) = (c"bn128/age_check/circuit.zkey".as_ptr(), ALLOCATOR.0.load(SeqCst));
+    let path = c"bn128/age_check/circuit.zkey".as_ptr();
+    let before = ALLOCATOR.0.load(SeqCst);
     let code = unsafe { groth16_prover_create_zkey_file(&mut 0, path, std::ptr::null_mut(), 0) };
     let after = ALLOCATOR.0.load(SeqCst);
     let caught = panic::catch_unwind(|| panic!("of the host"));

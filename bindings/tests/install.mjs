@@ -38,7 +38,7 @@ const MANAGERS = {
   "Yarn with node_modules": { ...YARN, linker: "node-modules" },
 };
 const binOf = ({ part }) => `${XDG_CACHE_HOME || `${homedir()}/.cache`}/zkpnet/package-managers/${part}/bin`;
-const missing = (manager) => manager.part && !fs.existsSync(binOf(manager)) && `needs ${manager.part} from scripts/parts.sh`;
+const missing = (manager) => manager.part && !fs.existsSync(binOf(manager)) && `needs ${manager.part} from scripts/install-tools.sh`;
 
 // The registry runs in this process, so this must not block.
 const shell = (script, cwd, env) =>

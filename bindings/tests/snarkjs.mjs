@@ -121,7 +121,7 @@ test("errors name their cause", async () => {
 });
 
 const { CIRCOM_MODULES } = process.env;
-test("an object of ethers 5 is called no integer", { skip: !CIRCOM_MODULES && "needs the generators that scripts/parts.sh downloads" }, async () => {
+test("an object of ethers 5 is called no integer", { skip: !CIRCOM_MODULES && "needs the generators that scripts/install-tools.sh downloads" }, async () => {
   const calculating = wtns.calculate({ a: { _hex: "0x03", _isBigNumber: true }, b: 11 }, `${CIRCOM_MODULES}/circuit2.wasm`, { type: "mem" });
   await assert.rejects(calculating, { code: "ZKPNET_INVALID_INPUT", message: /`a` is not an integer/ });
 });

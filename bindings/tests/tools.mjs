@@ -13,7 +13,7 @@ import { write } from "./registry.mjs";
 const { PATH, XDG_CACHE_HOME, ZKPNET_LONG } = process.env;
 const parts = `${XDG_CACHE_HOME || `${homedir()}/.cache`}/zkpnet`;
 const [BUN, YARN] = [`${parts}/bun-1.3/bin/bun`, `${parts}/package-managers/yarn-4.13/bin/yarn`];
-const needs = (program) => ({ skip: !fs.existsSync(program) && `needs ${program} from scripts/parts.sh` });
+const needs = (program) => ({ skip: !fs.existsSync(program) && `needs ${program} from scripts/install-tools.sh` });
 const [installed, circuit] = [resolve("node_modules/snarkjs"), resolve("bn128/age_check")];
 const hasWasm = fs.existsSync(`${installed}/dist`);
 

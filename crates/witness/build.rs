@@ -19,7 +19,7 @@ fn hash(path: &Path, hasher: &mut DefaultHasher) -> io::Result<()> {
         let mut paths = paths.collect::<io::Result<Vec<_>>>()?;
         paths.sort();
         paths.iter().try_for_each(|path| hash(path, hasher))?;
-    } else if path.is_file() && path.extension().is_some_and(|it| it == "rs") {
+    } else if path.is_file() && path.extension().is_some_and(|extension| extension == "rs") {
         fs::read(path)?.hash(hasher);
     }
     Ok(())

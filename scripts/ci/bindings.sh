@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Tests the bindings as users get them: unpacked from their archives, outside the checkout.
-# `scripts/parts.sh --bindings` installs the tools. scripts/test.sh calls this script.
+# `scripts/install-tools.sh --bindings` installs the tools. scripts/test.sh calls this script.
 #
 #   scripts/ci/bindings.sh           adds them to the development build, and packs that
 #   scripts/ci/bindings.sh FOLDER    takes the archives of scripts/libraries.sh from this folder

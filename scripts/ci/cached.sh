@@ -13,7 +13,7 @@ cache="${XDG_CACHE_HOME:-$HOME/.cache}/zkpnet"
 
 if [ "$1" != --mounted ]; then
     if [ -n "${RUSTC_WRAPPER:-}" ] || ! unshare --mount true 2> /dev/null; then exec "$@"; fi
-    sccache="$(scripts/parts.sh --sccache)"
+    sccache="$(scripts/install-tools.sh --sccache)"
     if [ -z "$sccache" ]; then exec "$@"; fi
     RUSTC_WRAPPER="$sccache" exec unshare --mount --propagation slave scripts/ci/cached.sh --mounted "$@"
 fi

@@ -3,7 +3,7 @@
 #
 # - the Rust library from a git URL and from its archive, after `cargo package` has verified it;
 # - the libraries for Node.js and C from a checkout;
-# - the program with `cargo install --git`, which must ignore planted defects.
+# - the program with `cargo install --git`, which must ignore failpoints.
 #
 # These are builds from nothing, so they take many minutes. `--libraries` leaves out the program.
 # `scripts/test.sh --long` and `scripts/release.sh --tag` call this script.
@@ -16,7 +16,7 @@ trap 'rm -rf "$temporary"' EXIT
 # A repository with only this commit's files, because cargo cannot fetch from a shallow clone.
 mkdir "$temporary/repository"
 git archive HEAD | tar -x --no-same-owner -C "$temporary/repository"
-cp -r tests/fixtures/circom/bn128/age_check scripts/ci/{main-job,unplanted}.sh "$temporary/"
+cp -r tests/fixtures/circom/bn128/age_check scripts/ci/{main-job,no-failpoints}.sh "$temporary/"
 cd "$temporary"
 git -C repository init --quiet
 git -C repository add --all --force
@@ -59,5 +59,5 @@ cargo install --git "file://$PWD/repository" zkpnet --locked --quiet --root inst
 rm -rf repository cargo target
 
 ./main-job.sh "$PWD/installed/bin/zkpnet" age_check
-./unplanted.sh installed/bin/zkpnet
+./no-failpoints.sh installed/bin/zkpnet
 env -i installed/bin/zkpnet demo

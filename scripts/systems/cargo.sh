@@ -36,7 +36,7 @@ omit_unwind_tables() {
     export AWS_LC_SYS_TARGET_CFLAGS=--include=$zig/no-unwind.h
 }
 
-if ! scripts/parts.sh --target "$target"; then
+if ! scripts/install-tools.sh --target "$target"; then
     echo "skipped: the build for $target, which needs that target of Rust"
     exit 77
 fi

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds a static zkpnet-offline and both libraries for musl, packs them, and tests the archives.
-# `scripts/parts.sh --systems` installs the tools.
+# `scripts/install-tools.sh --systems` installs the tools.
 #
 #   scripts/systems/musl.sh           uses the profile `release`
 #   scripts/systems/musl.sh FOLDER    uses the profile of a release's files, and leaves the archives there

@@ -133,7 +133,8 @@ pub struct ChangeRequest {
 impl ClusterResponse {
     /// The address of the leader's HTTP port, if it is known and usable.
     pub fn leader_address(&self) -> Option<String> {
-        let leader = self.members.iter().find(|it| Some(&it.name) == self.leader.as_ref())?;
+        let leader =
+            self.members.iter().find(|member| Some(&member.name) == self.leader.as_ref())?;
         leader.http_address.clone().filter(|address| is_usable_address(address))
     }
 

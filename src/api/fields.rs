@@ -3,7 +3,7 @@
 //! Unknown fields are refused, with the most similar known name as a hint. Errors never repeat a
 //! value, because leaves, indices and paths are secrets.
 
-use crate::json::{Json, NotWhole, RawJson, shown_key};
+use crate::json::{Incomplete, Json, RawJson, shown_key};
 use std::collections::BTreeMap;
 use zkpnet_config::nearest;
 use zkpnet_proof::Bytes32;
@@ -162,8 +162,9 @@ impl<T: FromJson> FromJson for Vec<T> {
 impl FromJson for BTreeMap<String, String> {
     fn from_json(field: &str, json: Json) -> Result<Self, FieldError> {
         let Json::Object(members) = json else { return Err(wrong_kind(field, "an object", &json)) };
-        let decode =
-            |(name, json): (String, _)| text(&member_path(field, &name), json).map(|it| (name, it));
+        let decode = |(name, json): (String, _)| {
+            text(&member_path(field, &name), json).map(|value| (name, value))
+        };
         members.into_iter().map(decode).collect()
     }
 }
@@ -188,8 +189,10 @@ pub fn array(field: &str, json: Json) -> Result<Vec<Json>, FieldError> {
 fn whole_number(field: &str, json: &Json) -> Result<u64, FieldError> {
     match json {
         Json::Whole(number) => Ok(*number),
-        Json::NotWhole(NotWhole::Negative) => Err(FieldError::new(field, "must not be negative")),
-        Json::NotWhole(NotWhole::Inexact) => Err(FieldError::new(
+        Json::Incomplete(Incomplete::Negative) => {
+            Err(FieldError::new(field, "must not be negative"))
+        }
+        Json::Incomplete(Incomplete::Inexact) => Err(FieldError::new(
             field,
             "expected a whole number below 2^64, written without a fraction or an exponent",
         )),
@@ -230,6 +233,6 @@ pub fn bytes32_array(field: &str, json: Json, max: usize) -> Result<Vec<Bytes32>
     items
         .iter()
         .enumerate()
-        .map(|(place, item)| bytes32(&format!("{field}[{place}]"), item))
+        .map(|(position, item)| bytes32(&format!("{field}[{position}]"), item))
         .collect()
 }

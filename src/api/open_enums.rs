@@ -26,7 +26,7 @@ impl ToSchema for StatusName {
 
 impl PartialSchema for StatusName {
     fn schema() -> RefOr<Schema> {
-        one_of("The status of a task.", &TaskStatus::ALL.map(|it| it.as_str()))
+        one_of("The status of a task.", &TaskStatus::ALL.map(|status| status.as_str()))
     }
 }
 

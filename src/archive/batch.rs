@@ -8,7 +8,7 @@
 mod claim;
 mod columns;
 
-pub use claim::Claim;
+pub use claim::CursorClaim;
 
 use super::connection::{ArchiveStore, Purpose};
 use super::{ArchiveError, form};
@@ -74,8 +74,9 @@ impl Content {
     /// The rows for `items`, without the tasks in `settled`.
     fn from_items(items: &[ArchiveItem], settled: &BTreeSet<Uuid>) -> Result<Self, ArchiveError> {
         let mut content = Self::default();
-        let (mut tasks, mut workers, mut circuits) =
-            (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
+        let mut tasks = BTreeMap::new();
+        let mut workers = BTreeMap::new();
+        let mut circuits = BTreeMap::new();
         for item in items {
             match &item.content {
                 ItemContent::Task { task, .. } if settled.contains(&task.id.0) => {}
@@ -122,10 +123,10 @@ impl ArchiveStore {
     ///   rows. Nothing was written.
     pub async fn write_batch(
         &self,
-        claim: &Claim,
+        claim: &CursorClaim,
         from: u64,
         items: &[ArchiveItem],
-    ) -> Result<Claim, ArchiveError> {
+    ) -> Result<CursorClaim, ArchiveError> {
         if from != claim.position {
             let detail =
                 format!("the batch begins behind {from}, the claim is at {}", claim.position);
@@ -139,7 +140,7 @@ impl ArchiveStore {
 
     async fn write(
         &self,
-        claim: &Claim,
+        claim: &CursorClaim,
         to: u64,
         items: &[ArchiveItem],
         mut content: Content,
@@ -150,7 +151,8 @@ impl ArchiveStore {
         // or rolled back.
         let swap = "UPDATE archive_cursor SET position = $4, written_at = now() \
                     WHERE cluster_id = $1 AND claim = $2 AND position = $3";
-        let (before, after) = (form::number(claim.position), form::number(to));
+        let before = form::number(claim.position);
+        let after = form::number(to);
         let moved =
             execute(&transaction, swap, &[&claim.cluster, &claim.token, &before, &after]).await?;
         if moved != 1 {

@@ -84,8 +84,8 @@ impl Connections {
         let dialler = Dialler::new(settings, connector(settings)?);
         let config = config(settings);
         let (readers, writers) = shares(settings.connections_max);
-        let (connect_timeout, statement_timeout) =
-            (settings.connect_timeout, settings.statement_timeout);
+        let connect_timeout = settings.connect_timeout;
+        let statement_timeout = settings.statement_timeout;
         Ok(Self {
             readers: pool(settings, &config, &dialler, readers)?,
             writers: pool(settings, &config, &dialler, writers)?,

@@ -130,13 +130,13 @@ fn detail_of(said: &DbError) -> String {
     // All others describe the server, its roles and its schema.
     let names_values = matches!(code.get(..2), Some("22" | "23" | "P0") | None);
     let what = if names_values { "the data do not fit" } else { said.message() };
-    let place =
+    let position =
         [("table", said.table()), ("column", said.column()), ("constraint", said.constraint())];
-    let place: String = place
+    let position: String = position
         .iter()
         .filter_map(|(kind, name)| name.map(|name| format!(", {kind} {name}")))
         .collect();
-    format!("{what} (SQLSTATE {code}{place})")
+    format!("{what} (SQLSTATE {code}{position})")
 }
 
 /// The error with its causes.

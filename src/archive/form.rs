@@ -110,7 +110,7 @@ pub(super) const fn attempt_end(end: &AttemptEnd) -> &'static str {
 /// A task's position in the archive's order. This is the order of submission: by cluster, then by
 /// sequence number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct ArchivePlace {
+pub struct ArchivePosition {
     /// The epoch, which identifies the cluster.
     pub epoch: i64,
     pub sequence: u64,
@@ -125,7 +125,7 @@ pub struct ArchivedTask {
     /// The proof in compressed encoding. `None` in lists, and if the task has none.
     pub proof: Option<Vec<u8>>,
     /// Its position in lists.
-    pub place: ArchivePlace,
+    pub position: ArchivePosition,
 }
 
 /// The columns of a task, without the proof. `t` is the task's row. `a` holds its attempts, and `l`
@@ -166,7 +166,7 @@ pub(super) const PARTS_OF_TASK: &str = "CROSS JOIN LATERAL (SELECT \
 pub(super) const OUTPUTS_CHECKED: &str = ":outputs_checked";
 
 /// What is wrong with a row.
-type Flaw = String;
+type Defect = String;
 
 /// Converts a row of [`TASK_COLUMNS`] to a task. The caller adds the proof if it needs one.
 pub(super) fn archived_task(row: &Row) -> Result<ArchivedTask, ArchiveError> {
@@ -176,14 +176,14 @@ pub(super) fn archived_task(row: &Row) -> Result<ArchivedTask, ArchiveError> {
         .map_err(|detail| ArchiveError::Damaged { row: format!("task {id}"), detail })
 }
 
-fn read(row: &Row, id: TaskId) -> Result<ArchivedTask, Flaw> {
-    let place =
-        ArchivePlace { epoch: get(row, "epoch")?, sequence: from_number(get(row, "sequence")?) };
+fn read(row: &Row, id: TaskId) -> Result<ArchivedTask, Defect> {
+    let position =
+        ArchivePosition { epoch: get(row, "epoch")?, sequence: from_number(get(row, "sequence")?) };
     let inputs: Vec<Vec<u8>> = get(row, "public_inputs")?;
     let tenant = TenantId(from_number(get(row, "tenant")?));
     let circuit = named("circuit", CircuitId::stored(get(row, "circuit")?))?;
     let mut task = Task {
-        sequence: place.sequence,
+        sequence: position.sequence,
         public_inputs: inputs
             .iter()
             .map(|input| digest("public_inputs", input))
@@ -206,10 +206,10 @@ fn read(row: &Row, id: TaskId) -> Result<ArchivedTask, Flaw> {
         ..Task::new(id, tenant, circuit, millis(get(row, "created_ms")?))
     };
     add_labels(row, &mut task)?;
-    Ok(ArchivedTask { task, proof: None, place })
+    Ok(ArchivedTask { task, proof: None, position })
 }
 
-fn steps(row: &Row) -> Result<Option<StepTimes>, Flaw> {
+fn steps(row: &Row) -> Result<Option<StepTimes>, Defect> {
     let Some(waiting_ms) = get(row, "waiting_ms")? else { return Ok(None) };
     let ms = |column| small(column, get(row, column)?);
     Ok(Some(StepTimes {
@@ -221,7 +221,7 @@ fn steps(row: &Row) -> Result<Option<StepTimes>, Flaw> {
     }))
 }
 
-fn add_labels(row: &Row, task: &mut Task) -> Result<(), Flaw> {
+fn add_labels(row: &Row, task: &mut Task) -> Result<(), Defect> {
     let Some(names) = get::<Option<Vec<&str>>>(row, "label_names")? else { return Ok(()) };
     let values: Vec<&str> = get(row, "label_values")?;
     for (name, value) in names.into_iter().zip(values) {
@@ -235,7 +235,7 @@ fn add_labels(row: &Row, task: &mut Task) -> Result<(), Flaw> {
     Ok(())
 }
 
-fn state(row: &Row) -> Result<TaskState, Flaw> {
+fn state(row: &Row) -> Result<TaskState, Defect> {
     let at = millis(get(row, "finished_ms")?);
     match known("status", from_status(get(row, "status")?))? {
         TaskStatus::Completed => Ok(TaskState::Completed {
@@ -268,7 +268,7 @@ fn state(row: &Row) -> Result<TaskState, Flaw> {
     }
 }
 
-fn attempts(row: &Row) -> Result<Vec<AttemptRecord>, Flaw> {
+fn attempts(row: &Row) -> Result<Vec<AttemptRecord>, Defect> {
     let Some(numbers) = get::<Option<Vec<i64>>>(row, "attempts")? else { return Ok(Vec::new()) };
     let workers: Vec<&str> = get(row, "workers")?;
     let granted: Vec<i64> = get(row, "granted")?;
@@ -302,7 +302,7 @@ fn read_attempt_end(
     word: &str,
     kind: Option<&str>,
     message: Option<&str>,
-) -> Result<AttemptEnd, Flaw> {
+) -> Result<AttemptEnd, Defect> {
     Ok(match word {
         "completed" => AttemptEnd::Completed,
         "failed" => {
@@ -317,19 +317,19 @@ fn read_attempt_end(
     })
 }
 
-fn cause(kind: &str, message: &str) -> Result<FailureCause, Flaw> {
+fn cause(kind: &str, message: &str) -> Result<FailureCause, Defect> {
     let kind = known("failure_kind", from_failure_kind(kind))?;
     let message = known("failure_message", from_text(message))?;
     Ok(cause_from_old(FailureCause::new(kind, &message)))
 }
 
-fn read_text(row: &Row, column: &str) -> Result<Option<Box<str>>, Flaw> {
+fn read_text(row: &Row, column: &str) -> Result<Option<Box<str>>, Defect> {
     let Some(stored) = get::<Option<&str>>(row, column)? else { return Ok(None) };
     Ok(Some(known(column, from_text(stored))?.into()))
 }
 
 /// Reads a column. If the type does not fit, the driver's error names the types but not the value.
-pub(super) fn get<'a, T: FromSql<'a>>(row: &'a Row, column: &str) -> Result<T, Flaw> {
+pub(super) fn get<'a, T: FromSql<'a>>(row: &'a Row, column: &str) -> Result<T, Defect> {
     row.try_get(column).map_err(|error| error.to_string())
 }
 
@@ -337,26 +337,26 @@ fn millis(stored: i64) -> UnixMillis {
     UnixMillis(from_number(stored))
 }
 
-fn small(column: &str, stored: i64) -> Result<u32, Flaw> {
+fn small(column: &str, stored: i64) -> Result<u32, Defect> {
     u32::try_from(stored).map_err(|_| format!("{column} is no number of 32 bits"))
 }
 
-fn digest(column: &str, stored: &[u8]) -> Result<Digest, Flaw> {
+fn digest(column: &str, stored: &[u8]) -> Result<Digest, Defect> {
     stored
         .try_into()
         .map(Digest)
         .map_err(|_| format!("{column} has {} bytes instead of 32", stored.len()))
 }
 
-fn named<T, E: std::fmt::Display>(column: &str, name: Result<T, E>) -> Result<T, Flaw> {
+fn named<T, E: std::fmt::Display>(column: &str, name: Result<T, E>) -> Result<T, Defect> {
     name.map_err(|error| format!("{column} {error}"))
 }
 
-fn known<T>(column: &str, value: Option<T>) -> Result<T, Flaw> {
+fn known<T>(column: &str, value: Option<T>) -> Result<T, Defect> {
     value.ok_or_else(|| unknown(column))
 }
 
-fn unknown(column: &str) -> Flaw {
+fn unknown(column: &str) -> Defect {
     format!("{column} has an unknown value")
 }
 

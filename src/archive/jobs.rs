@@ -55,9 +55,9 @@ impl ArchiveStore {
 }
 
 fn job_task(row: &Row) -> Result<Option<JobTask>, ArchiveError> {
-    let flaw = |detail| ArchiveError::Damaged { row: "a task of a job".to_owned(), detail };
-    let id = TaskId(get(row, "task_id").map_err(flaw)?);
-    let name: Option<&str> = get(row, "status").map_err(flaw)?;
+    let defect = |detail| ArchiveError::Damaged { row: "a task of a job".to_owned(), detail };
+    let id = TaskId(get(row, "task_id").map_err(defect)?);
+    let name: Option<&str> = get(row, "status").map_err(defect)?;
     let status = TaskStatus::ALL.into_iter().find(|status| Some(status.as_str()) == name);
     Ok(status.map(|status| JobTask { id, status }))
 }

@@ -25,19 +25,19 @@ mod dial;
 mod error;
 mod form;
 mod jobs;
+mod maintenance;
 mod migrations;
 mod read;
 mod retention;
 mod tls;
-mod upkeep;
 
-pub use batch::{ArchiveItem, Claim, ItemContent};
+pub use batch::{ArchiveItem, CursorClaim, ItemContent};
 pub use connection::ArchiveStore;
 pub use error::ArchiveError;
-pub use form::{ArchivePlace, ArchivedTask};
+pub use form::{ArchivePosition, ArchivedTask};
+pub use maintenance::CoordinatorRow;
 pub use read::ArchiveCounts;
 pub use retention::{RetentionRule, RetentionRules, TenantRetention};
-pub use upkeep::CoordinatorRow;
 
 use std::fmt;
 use std::path::PathBuf;

@@ -9,8 +9,8 @@
 use super::ArchiveError;
 use super::connection::{ArchiveStore, Purpose};
 use super::form::{
-    self, ArchivePlace, ArchivedTask, OLD_TIME_COLUMNS, PARTS_OF_TASK, TASK_COLUMNS, TIME_COLUMNS,
-    archived_task, from_number, get, number,
+    self, ArchivePosition, ArchivedTask, OLD_TIME_COLUMNS, PARTS_OF_TASK, TASK_COLUMNS,
+    TIME_COLUMNS, archived_task, from_number, get, number,
 };
 use deadpool_postgres::Object;
 use tokio_postgres::Row;
@@ -96,7 +96,7 @@ impl ArchiveStore {
         &self,
         tenant: TenantId,
         filter: &TaskFilter,
-        before: Option<ArchivePlace>,
+        before: Option<ArchivePosition>,
         limit: usize,
     ) -> Result<Vec<ArchivedTask>, ArchiveError> {
         if limit == 0 || filter.status.is_some_and(TaskStatus::is_open) {
@@ -111,15 +111,16 @@ impl ArchiveStore {
         &self,
         tenant: TenantId,
         filter: &TaskFilter,
-        before: Option<ArchivePlace>,
+        before: Option<ArchivePosition>,
         limit: usize,
     ) -> Result<Vec<Row>, ArchiveError> {
         let client = self.connections.get(Purpose::Read, LIST).await?;
         let mut found = Vec::new();
-        let mut epoch_max = before.map_or(i64::MAX, |place| place.epoch);
+        let mut epoch_max = before.map_or(i64::MAX, |position| position.epoch);
         while let Some(stretch) = stretch(&client, tenant, filter, epoch_max).await? {
-            let below =
-                before.filter(|place| place.epoch == stretch.epoch).map(|place| place.sequence);
+            let below = before
+                .filter(|position| position.epoch == stretch.epoch)
+                .map(|position| position.sequence);
             let below = below.into_iter().chain(stretch.end).min();
             if let Some(first) = stretch.first {
                 let rest = limit - found.len();
@@ -149,10 +150,10 @@ impl ArchiveStore {
             .await?;
         let mut counts = ArchiveCounts::default();
         for row in &totals {
-            let flaw =
+            let defect =
                 |detail| ArchiveError::Damaged { row: "a total of tasks".to_owned(), detail };
-            let tasks = from_number(get(row, "tasks").map_err(flaw)?);
-            match get(row, "status").map_err(flaw)? {
+            let tasks = from_number(get(row, "tasks").map_err(defect)?);
+            match get(row, "status").map_err(defect)? {
                 "completed" => counts.completed = tasks,
                 "failed" => counts.failed = tasks,
                 "cancelled" => counts.cancelled = tasks,
@@ -171,15 +172,15 @@ async fn stretch(
 ) -> Result<Option<EpochRange>, ArchiveError> {
     let tenant = number(tenant.0);
     let newest = "SELECT max(epoch) AS epoch FROM tasks WHERE tenant = $1 AND epoch <= $2";
-    let flaw = |detail| ArchiveError::Damaged { row: "a place in the list".to_owned(), detail };
+    let defect = |detail| ArchiveError::Damaged { row: "a place in the list".to_owned(), detail };
     let newest = rows(LIST, client, newest, &[&tenant, &epoch_max]).await?;
     let Some(row) = newest.first() else { return Ok(None) };
-    let Some(epoch) = get::<Option<i64>>(row, "epoch").map_err(flaw)? else { return Ok(None) };
+    let Some(epoch) = get::<Option<i64>>(row, "epoch").map_err(defect)? else { return Ok(None) };
     let first_since = async |time: UnixMillis| -> Result<Option<i64>, ArchiveError> {
         let first = "SELECT sequence FROM tasks WHERE tenant = $1 AND epoch = $2 \
                      AND created_ms >= $3 ORDER BY created_ms, sequence LIMIT 1";
         let admitted = rows(LIST, client, first, &[&tenant, &epoch, &clamped(time.0)]).await?;
-        admitted.first().map(|row| get(row, "sequence").map_err(flaw)).transpose()
+        admitted.first().map(|row| get(row, "sequence").map_err(defect)).transpose()
     };
     let first = match filter.since {
         Some(since) => first_since(since).await?,
@@ -229,13 +230,13 @@ impl Page<'_> {
             conditions = format!("{conditions} AND circuit = ${}", parameters.len());
         }
         // The numbers of the parameters with each label's name and value.
-        let mut places = Vec::new();
+        let mut positions = Vec::new();
         for (name, value) in &labels {
             parameters.push(name);
             parameters.push(value);
-            places.push((parameters.len() - 1, parameters.len()));
+            positions.push((parameters.len() - 1, parameters.len()));
         }
-        let tasks = if let Some((first, others)) = places.split_first() {
+        let tasks = if let Some((first, others)) = positions.split_first() {
             with_labels(*first, others, &conditions)
         } else {
             // Each combination of filters writes the sequence number in the form of its own index,

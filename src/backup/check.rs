@@ -78,8 +78,11 @@ fn examine_container(
     path: &Path,
     data_key: Option<&DataKey>,
 ) -> Result<Checked, BackupError> {
-    let (mut parts, mut keys, mut ledger) = (Vec::new(), Vec::new(), None);
-    let (mut inputs, mut opened) = (BTreeSet::new(), Opened::new());
+    let mut parts = Vec::new();
+    let mut keys = Vec::new();
+    let mut ledger = None;
+    let mut inputs = BTreeSet::new();
+    let mut opened = Opened::new();
     let mut open_input = |task: TaskId, sealed: &[u8]| {
         let may_hide = sealed.len() <= InputFile::SEALED_REFERENCE_BYTES_MAX as usize;
         let key = data_key.filter(|_| may_hide);
@@ -125,7 +128,9 @@ fn required(ledger: &Ledger, opened: &Opened) -> (Vec<UsedBlob>, usize) {
     let needed: BTreeSet<Digest> = needed.map(|blob| blob.id.digest).collect();
     let mut required = UsedBlob::among(ledger, |digest| needed.contains(&digest));
     let mut unknown = 0;
-    for task in ledger.tasks_with_unknown_inputs().filter(|it| it.is_open() && may_hide_input(it)) {
+    for task in
+        ledger.tasks_with_unknown_inputs().filter(|task| task.is_open() && may_hide_input(task))
+    {
         match opened.get(&task.id) {
             Some(digest) => required.extend(digest.map(|digest| UsedBlob {
                 id: BlobId::file(digest),

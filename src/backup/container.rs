@@ -24,7 +24,7 @@ use zkpnet_sealing::DataKeyError;
 pub const FORMAT: u32 = 1;
 const MAGIC: &[u8; 8] = b"zkpbakup";
 /// Maximum size of a piece, and so of the buffer of a reader or writer.
-const PIECE_BYTES: usize = 256 << 10;
+const CHUNK_BYTES: usize = 256 << 10;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -125,7 +125,7 @@ pub(super) fn write_head(out: &mut dyn Write) -> io::Result<()> {
 pub(super) struct PartWriter<'a> {
     out: &'a mut dyn Write,
     kind: PartKind,
-    piece: Vec<u8>,
+    chunk: Vec<u8>,
     bytes: u64,
     hasher: blake3::Hasher,
 }
@@ -135,7 +135,7 @@ impl<'a> PartWriter<'a> {
         out.write_all(&[kind.byte()])?;
         let mut hasher = blake3::Hasher::new();
         hasher.update(&[kind.byte()]);
-        Ok(Self { out, kind, piece: Vec::with_capacity(PIECE_BYTES), bytes: 0, hasher })
+        Ok(Self { out, kind, chunk: Vec::with_capacity(CHUNK_BYTES), bytes: 0, hasher })
     }
 
     /// Ends the part, and returns its digest.
@@ -148,24 +148,24 @@ impl<'a> PartWriter<'a> {
     }
 
     fn send(&mut self) -> io::Result<()> {
-        if self.piece.is_empty() {
+        if self.chunk.is_empty() {
             return Ok(());
         }
-        self.hasher.update(&self.piece);
-        self.bytes += self.piece.len() as u64;
-        self.out.write_all(&(self.piece.len() as u32).to_le_bytes())?;
-        self.out.write_all(&self.piece)?;
-        self.piece.clear();
+        self.hasher.update(&self.chunk);
+        self.bytes += self.chunk.len() as u64;
+        self.out.write_all(&(self.chunk.len() as u32).to_le_bytes())?;
+        self.out.write_all(&self.chunk)?;
+        self.chunk.clear();
         Ok(())
     }
 }
 
 impl Write for PartWriter<'_> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        let room = PIECE_BYTES - self.piece.len();
-        let (taken, _) = bytes.split_at(bytes.len().min(room));
-        self.piece.extend_from_slice(taken);
-        if self.piece.len() == PIECE_BYTES {
+        let capacity = CHUNK_BYTES - self.chunk.len();
+        let (taken, _) = bytes.split_at(bytes.len().min(capacity));
+        self.chunk.extend_from_slice(taken);
+        if self.chunk.len() == CHUNK_BYTES {
             self.send()?;
         }
         Ok(taken.len())
@@ -315,7 +315,7 @@ impl<R: Read> Read for PartReader<'_, R> {
         if self.left == 0 && !self.has_ended {
             let length = self.container.take().map(u32::from_le_bytes);
             let length = length.map_err(|error| self.fail(error))? as usize;
-            if length > PIECE_BYTES {
+            if length > CHUNK_BYTES {
                 let detail = format!("it has a piece of {length} bytes");
                 let error = BackupError::damaged(&self.container.path, detail);
                 return Err(self.fail(error));

@@ -22,6 +22,6 @@ mod write;
 pub use self::check::{Checked, check, check_stream};
 pub use self::container::{BackupError, FORMAT, KeyEntry, KeysIncluded, Manifest};
 pub use self::restore::{Losses, OnOtherKey, RestoreRequest, Restored, restore};
-pub use self::service::{BackupPieces, BackupRefusal, BackupService};
+pub use self::service::{BackupChunks, BackupRefusal, BackupService};
 pub use self::stopped::{Destination, StoppedNode, create, take_from_stopped};
 pub use self::write::OnLoss;

@@ -89,7 +89,9 @@ pub fn restore(
     // A sealed secret names its key, so any task's id shows whether that key is known.
     let is_unknown = |sealed: &[u8]| is_sealed_otherwise(TaskId(Default::default()), sealed);
     let webhooks = ledger.webhooks();
-    let webhooks = webhooks.filter(|it| it.secrets.iter().any(|it| is_unknown(&it.sealed))).count();
+    let webhooks = webhooks
+        .filter(|webhook| webhook.secrets.iter().any(|secret| is_unknown(&secret.sealed)))
+        .count();
     let mut open_tasks = 0;
     let mut is_lost = |task: TaskId, sealed: &[u8]| {
         let is_lost = is_sealed_otherwise(task, sealed);
@@ -159,7 +161,8 @@ fn unpack(
                 if let Some(key) = keys.next() {
                     let stored = store.put(&mut part);
                     stored.map_err(|source| {
-                        let (circuit, source) = (key.circuit.clone(), source.into());
+                        let circuit = key.circuit.clone();
+                        let source = source.into();
                         part.failure_or(BackupError::Key { circuit, source })
                     })?;
                 }

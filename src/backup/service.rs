@@ -26,12 +26,12 @@ use zkpnet_store::bucket::Prefix;
 use zkpnet_store::{Holding, Store};
 
 /// Size of a piece.
-const PIECE_BYTES: usize = 256 << 10;
+const CHUNK_BYTES: usize = 256 << 10;
 /// Length of the queue of pieces.
-const PIECES_WAITING: usize = 8;
+const CHUNKS_WAITING: usize = 8;
 /// The receiver must accept a piece within this time. This corresponds to some tens of kB per
 /// second.
-const PIECE_LIMIT: Duration = Duration::from_secs(10);
+const CHUNK_LIMIT: Duration = Duration::from_secs(10);
 /// So many bytes of blobs are checked before the stream begins, while a refusal can still name a
 /// damaged one. More would not fit into a request's time limit.
 const CHECKED_FIRST_BYTES_MAX: u64 = 256 << 20;
@@ -78,7 +78,7 @@ pub struct BackupService {
     data_key: DataKey,
     fetch: Fetch,
     bucket: Option<(FindBucket, OnDamage)>,
-    room: Arc<Semaphore>,
+    capacity: Arc<Semaphore>,
     latest: Latest,
 }
 
@@ -103,24 +103,24 @@ impl Latest {
 
 /// A backup in progress. Dropping it aborts the backup.
 #[derive(Debug)]
-pub struct BackupPieces {
-    pieces: mpsc::Receiver<Piece>,
+pub struct BackupChunks {
+    chunks: mpsc::Receiver<Chunk>,
     has_ended: bool,
     latest: Latest,
 }
 
 #[derive(Debug)]
-enum Piece {
+enum Chunk {
     Bytes(Vec<u8>),
     /// The backup is complete. A stream that ends without this was aborted.
     End,
 }
 
-impl BackupPieces {
+impl BackupChunks {
     /// Aborts the backup.
     pub fn give_up(&mut self) {
         self.has_ended = true;
-        self.pieces.close();
+        self.chunks.close();
     }
 
     /// The next piece. `None` after the last piece of a complete backup, or after an error.
@@ -128,9 +128,9 @@ impl BackupPieces {
         if self.has_ended {
             return None;
         }
-        match self.pieces.recv().await {
-            Some(Piece::Bytes(bytes)) => Some(Ok(bytes)),
-            Some(Piece::End) => {
+        match self.chunks.recv().await {
+            Some(Chunk::Bytes(bytes)) => Some(Ok(bytes)),
+            Some(Chunk::End) => {
                 self.has_ended = true;
                 self.latest.is_now();
                 None
@@ -163,7 +163,7 @@ impl BackupService {
             data_key,
             fetch: Arc::new(fetch),
             bucket: None,
-            room: Arc::new(Semaphore::new(1)),
+            capacity: Arc::new(Semaphore::new(1)),
             latest,
         }
     }
@@ -197,18 +197,18 @@ impl BackupService {
         &self,
         keys: KeysIncluded,
         on_loss: OnLoss,
-    ) -> Result<BackupPieces, BackupRefusal> {
-        let permit = self.room.clone().try_acquire_owned().map_err(|_| BackupRefusal::Busy)?;
+    ) -> Result<BackupChunks, BackupRefusal> {
+        let permit = self.capacity.clone().try_acquire_owned().map_err(|_| BackupRefusal::Busy)?;
         // This comes first, so that no blob of the image is deleted here.
         let held = self.store.hold();
         let prepared = self.prepare(keys, on_loss).await?;
-        let (sender, pieces) = mpsc::channel(PIECES_WAITING);
+        let (sender, chunks) = mpsc::channel(CHUNKS_WAITING);
         let service = self.clone();
         let work = Work { service, prepared, on_loss, sender, _guards: (held, permit) };
         // The thread runs detached. If the receiver disconnects, the thread notices when it sends
         // the next piece.
         drop(self.raft.run_blocking(move || work.run()));
-        Ok(BackupPieces { pieces, has_ended: false, latest: self.latest.clone() })
+        Ok(BackupChunks { chunks, has_ended: false, latest: self.latest.clone() })
     }
 
     /// Takes an image, and fetches what this node lacks of it. So a backup that would be
@@ -221,7 +221,8 @@ impl BackupService {
         let mut images = 0;
         loop {
             images += 1;
-            let (image, service) = (self.raft.image().await?, self.clone());
+            let image = self.raft.image().await?;
+            let service = self.clone();
             let data_key_print = self.data_key.key_fingerprints();
             let look = move || -> Result<_, ImageError> {
                 let inventory = Inventory::from_image(&image, Some(&service.data_key), keys)?;
@@ -231,9 +232,11 @@ impl BackupService {
             let looked = self.raft.run_blocking(look).await;
             let stopped = ImageError::Read(zkpnet_raft::ReadError::Stopped);
             let (image, inventory, mut lacks, listed) = looked.unwrap_or(Err(stopped))?;
-            let (outage, bucket) = (listed.as_ref().err().cloned(), listed.ok().flatten());
-            lacks.retain(|blob| !bucket.as_ref().is_some_and(|it| it.has(blob.id)));
-            let (mut gone, mut reason) = (Vec::new(), String::new());
+            let outage = listed.as_ref().err().cloned();
+            let bucket = listed.ok().flatten();
+            lacks.retain(|blob| !bucket.as_ref().is_some_and(|bucket| bucket.has(blob.id)));
+            let mut gone = Vec::new();
+            let mut reason = String::new();
             for blob in lacks {
                 if let Err(why) = (self.fetch)(blob.id).await {
                     // The disks may have everything. What they lack is not lost in an outage.
@@ -249,7 +252,8 @@ impl BackupService {
             }
             if !gone.is_empty() && images < IMAGES_MAX {
                 self.raft.backup_barrier().await.map_err(ImageError::from)?;
-                if self.raft.with_ledger(|ledger| gone.iter().any(|it| is_released(ledger, it))) {
+                if self.raft.with_ledger(|ledger| gone.iter().any(|blob| is_released(ledger, blob)))
+                {
                     continue;
                 }
             }
@@ -287,7 +291,7 @@ struct Work {
     service: BackupService,
     prepared: Prepared,
     on_loss: OnLoss,
-    sender: mpsc::Sender<Piece>,
+    sender: mpsc::Sender<Chunk>,
     /// They keep the blobs, and keep other backups out.
     _guards: (Arc<()>, OwnedSemaphorePermit),
 }
@@ -298,8 +302,9 @@ impl Work {
         let applied = image.applied().index;
         let receiver = self.sender.clone();
         let mut out =
-            Pieces { sender: self.sender, piece: Vec::with_capacity(PIECE_BYTES), bytes: 0 };
-        let (service, runtime) = (&self.service, Handle::current());
+            Chunks { sender: self.sender, chunk: Vec::with_capacity(CHUNK_BYTES), bytes: 0 };
+        let service = &self.service;
+        let runtime = Handle::current();
         let fetch = |id: BlobId| {
             runtime.block_on(async {
                 tokio::select! {
@@ -320,7 +325,7 @@ impl Work {
         // `Piece::End` is sent last. Without it the receiver does not treat the stream as a
         // complete backup.
         match write(&mut out, Path::new("the backup"), &sources) {
-            Ok(manifest) if out.hand_on(Piece::End).is_ok() => {
+            Ok(manifest) if out.hand_on(Chunk::End).is_ok() => {
                 let keys = manifest.keys.iter().filter(|key| key.included).count();
                 tracing::info!(applied = applied.0, bytes = out.bytes, keys, "a backup was taken");
             }
@@ -331,16 +336,16 @@ impl Work {
 }
 
 /// Sends pieces to the receiver.
-struct Pieces {
-    sender: mpsc::Sender<Piece>,
-    piece: Vec<u8>,
+struct Chunks {
+    sender: mpsc::Sender<Chunk>,
+    chunk: Vec<u8>,
     bytes: u64,
 }
 
-impl Pieces {
-    fn hand_on(&mut self, piece: Piece) -> io::Result<()> {
+impl Chunks {
+    fn hand_on(&mut self, chunk: Chunk) -> io::Result<()> {
         let handed = Handle::current()
-            .block_on(async { tokio::time::timeout(PIECE_LIMIT, self.sender.send(piece)).await });
+            .block_on(async { tokio::time::timeout(CHUNK_LIMIT, self.sender.send(chunk)).await });
         match handed {
             Ok(Ok(())) => Ok(()),
             Ok(Err(_)) => {
@@ -351,22 +356,22 @@ impl Pieces {
     }
 }
 
-impl Write for Pieces {
+impl Write for Chunks {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        let (taken, _) = bytes.split_at(bytes.len().min(PIECE_BYTES - self.piece.len()));
-        self.piece.extend_from_slice(taken);
-        if self.piece.len() == PIECE_BYTES {
+        let (taken, _) = bytes.split_at(bytes.len().min(CHUNK_BYTES - self.chunk.len()));
+        self.chunk.extend_from_slice(taken);
+        if self.chunk.len() == CHUNK_BYTES {
             self.flush()?;
         }
         Ok(taken.len())
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        if self.piece.is_empty() {
+        if self.chunk.is_empty() {
             return Ok(());
         }
-        let piece = std::mem::replace(&mut self.piece, Vec::with_capacity(PIECE_BYTES));
-        self.bytes += piece.len() as u64;
-        self.hand_on(Piece::Bytes(piece))
+        let chunk = std::mem::replace(&mut self.chunk, Vec::with_capacity(CHUNK_BYTES));
+        self.bytes += chunk.len() as u64;
+        self.hand_on(Chunk::Bytes(chunk))
     }
 }

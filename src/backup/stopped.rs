@@ -59,9 +59,10 @@ pub fn take_from_stopped(
     let salvaged = salvage(&node.raft_dir, work)?;
     let store = node.keys_dir.as_ref().map(open_keys).transpose()?;
     let inventory = Inventory::from_image(&salvaged.image, data_key.as_ref(), node.keys)?;
-    let prefix = bucket.filter(|_| is_noted).map(|it| it.prefix_of(&salvaged.image.cluster()));
+    let prefix =
+        bucket.filter(|_| is_noted).map(|bucket| bucket.prefix_of(&salvaged.image.cluster()));
     let bucket = prefix
-        .map(|it| Listed::from_prefix(it, Arc::new(drop)))
+        .map(|prefix| Listed::from_prefix(prefix, Arc::new(drop)))
         .transpose()
         .map_err(BackupError::Incomplete)?;
     let sources = Sources {

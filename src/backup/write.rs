@@ -16,7 +16,7 @@ use zkpnet_store::bucket::{BucketError, Prefix};
 use zkpnet_store::{Name, Store};
 
 /// Maximum number of bytes of a blob in memory.
-const BLOB_PIECE_BYTES: usize = 4 << 20;
+const BLOB_CHUNK_BYTES: usize = 4 << 20;
 
 /// What a backup does about a required blob of which there is no sound copy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -104,7 +104,7 @@ impl Sources<'_> {
         if let Some(store) = self.store.filter(|store| store.has_sound(id)) {
             return Ok(Some(Source::Disk(store)));
         }
-        let Some(bucket) = self.bucket.filter(|it| it.has(id)) else {
+        let Some(bucket) = self.bucket.filter(|bucket| bucket.has(id)) else {
             return Ok(None);
         };
         let is_sound = !checks_first || bucket.read(id.digest, |_| Ok(()))?;
@@ -137,7 +137,8 @@ pub(super) fn write(
     let mut part = PartWriter::begin(out, PartKind::Ledger).map_err(failed())?;
     let summary = sources.image.write_to(&mut part)?;
     let mut parts = vec![part.end().map_err(failed())?];
-    let (mut included, mut lost) = (BTreeSet::new(), Vec::new());
+    let mut included = BTreeSet::new();
+    let mut lost = Vec::new();
     for blob in &sources.inventory.required {
         let kind = match (blob.task, blob.id.kind) {
             (Some(_), _) => PartKind::Input,
@@ -187,7 +188,8 @@ pub(super) fn write(
 
 /// The blobs that no task depends on. They are written as far as there are sound copies.
 fn spare(sources: &Sources<'_>) -> io::Result<BTreeSet<Digest>> {
-    let (inventory, mut spare) = (sources.inventory, sources.inventory.spare.clone());
+    let inventory = sources.inventory;
+    let mut spare = sources.inventory.spare.clone();
     if let Some(store) = sources.store.filter(|_| inventory.has_unknown_inputs) {
         // Any file that nothing names may be such an input.
         for entry in store.list().map_err(io::Error::other)?.entries {
@@ -210,7 +212,7 @@ fn copy(
     match source {
         Source::Disk(store) => copy_file(&mut part, store, digest).map_err(failed())?,
         Source::Bucket(bucket) => {
-            if !bucket.read(digest, |piece| part.write_all(piece).map_err(failed()))? {
+            if !bucket.read(digest, |chunk| part.write_all(chunk).map_err(failed()))? {
                 return Err(BackupError::Incomplete(format!(
                     "the file {digest} in the bucket is damaged or gone. Try again after the \
                      cluster has repaired it, or pass --accept-loss"
@@ -226,11 +228,11 @@ fn copy_file(part: &mut dyn Write, store: &Store, digest: Digest) -> io::Result<
     let mut blob = store.outgoing(&digest).map_err(unreadable)?;
     let mut offset = 0;
     loop {
-        let (piece, total) = blob.read(offset, BLOB_PIECE_BYTES).map_err(unreadable)?;
-        part.write_all(&piece)?;
-        offset += piece.len() as u64;
+        let (chunk, total) = blob.read(offset, BLOB_CHUNK_BYTES).map_err(unreadable)?;
+        part.write_all(&chunk)?;
+        offset += chunk.len() as u64;
         // A file that shrinks in the meantime also ends the loop. A check of the backup finds that.
-        if piece.is_empty() || offset >= total {
+        if chunk.is_empty() || offset >= total {
             return Ok(());
         }
     }

@@ -84,7 +84,8 @@ impl Finding {
             (_, Weight::Advice) => 1,
             _ => 2,
         };
-        let worst = |code| findings.iter().filter(|it| it.code == code).map(severity).max();
+        let worst =
+            |code| findings.iter().filter(|finding| finding.code == code).map(severity).max();
         let values = KINDS.iter().map(|&(code, ..)| (code, worst(code).unwrap_or(0)));
         page.by_label(&table::FINDING_SEVERITY, values);
     }
@@ -116,8 +117,9 @@ impl Finding {
     pub fn merge(reports: impl IntoIterator<Item = Vec<Self>>) -> Vec<Self> {
         let mut all: Vec<Self> = Vec::new();
         for mut report in reports {
-            report
-                .retain(|new| !all.iter().any(|it| it.code == new.code && it.member == new.member));
+            report.retain(|new| {
+                !all.iter().any(|finding| finding.code == new.code && finding.member == new.member)
+            });
             all.append(&mut report);
         }
         all

@@ -56,7 +56,8 @@ impl<T: Send + Sync + 'static> Reloaded<T> {
         mut watch: Watch,
         read: impl Fn(Option<&T>) -> Result<T, E> + Send + 'static,
     ) -> Result<Self, E> {
-        let (value, what) = (Self::from(read(None)?), watch.what);
+        let value = Self::from(read(None)?);
+        let what = watch.what;
         let weak = Arc::downgrade(&value.0);
         let follow = move || {
             while let Some(value) = weak.upgrade().map(Self) {
@@ -119,7 +120,8 @@ type Stamps = Vec<Option<blake3::Hash>>;
 impl Watch {
     /// Call this before the files are read, so that no change is missed.
     pub fn new(what: &'static str, files: Vec<PathBuf>) -> Self {
-        let (looked_at, seen) = (Instant::now(), stamps(&files));
+        let looked_at = Instant::now();
+        let seen = stamps(&files);
         let accepted = files.iter().map(|file| (file.clone(), false)).collect();
         let outcome = Arc::new(Mutex::new(Outcome { files: accepted, as_of: looked_at }));
         let mut all = OUTCOMES.lock();
@@ -144,7 +146,8 @@ impl Watch {
 
     /// Takes the outcome of a change.
     pub fn report(&mut self, outcome: Result<(), impl fmt::Display>) {
-        let (what, files) = (self.what, &self.files);
+        let what = self.what;
+        let files = &self.files;
         match outcome.map_err(|error| error.to_string()) {
             Ok(()) => {
                 tracing::info!(?files, "new {what} are in use");

@@ -2,7 +2,7 @@
 
 use super::output::table_of;
 use super::paging::{Paging, Selection};
-use super::{Failure, ServiceArgs, Verdict};
+use super::{ExitStatus, Failure, ServiceArgs};
 use zkpnet_api::{AuditEntryDocument, AuditResponse, FieldChangeDocument};
 
 /// How many digits of a digest the table shows.
@@ -32,7 +32,7 @@ pub struct AuditArgs {
     service: ServiceArgs,
 }
 
-pub(super) fn run(args: &AuditArgs) -> Result<Verdict, Failure> {
+pub(super) fn run(args: &AuditArgs) -> Result<ExitStatus, Failure> {
     let selection = Selection {
         command: "audit",
         path: "/api/v1/audit",
@@ -52,7 +52,7 @@ pub(super) fn run(args: &AuditArgs) -> Result<Verdict, Failure> {
     args.service.printer().show(&response, |page: AuditResponse| {
         describe(page.entries) + &selection.advice(page.next_cursor.as_deref())
     })?;
-    Ok(Verdict::Done)
+    Ok(ExitStatus::Done)
 }
 
 /// Each changed field has a row. Only an entry's first row has its other columns.

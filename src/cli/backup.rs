@@ -11,7 +11,7 @@ use super::context::{Access, COORDINATOR};
 use super::leader::at_newest_member;
 use super::node_args::LoadArgs;
 use super::{
-    Failure, Format, Printer, Verdict, duration, member, print_note, printable, size_text, table,
+    ExitStatus, Failure, Format, Printer, duration, member, print_note, printable, size_text, table,
 };
 use anyhow::{Context as _, anyhow, bail};
 use serde_json::{Value, json};
@@ -130,14 +130,14 @@ pub(super) struct RestoreArgs {
     output: Format,
 }
 
-pub(super) fn backup(args: &BackupArgs) -> Result<Verdict, Failure> {
+pub(super) fn backup(args: &BackupArgs) -> Result<ExitStatus, Failure> {
     match &args.command {
         Some(BackupCommand::Verify(args)) => verify(args),
         None => take(&args.take),
     }
 }
 
-fn verify(args: &VerifyArgs) -> Result<Verdict, Failure> {
+fn verify(args: &VerifyArgs) -> Result<ExitStatus, Failure> {
     let waiting = Waiting::new(CHECKING);
     let key_file = args.key_file.as_deref();
     let (checked, bytes) = if args.file.as_os_str() == STANDARD_STREAM {
@@ -154,18 +154,18 @@ fn verify(args: &VerifyArgs) -> Result<Verdict, Failure> {
         0 => "the backup is whole",
         _ => "the backup is whole, as far as it can be checked without the data key",
     };
-    let answer = checked_json(&args.file, bytes, &checked);
-    Printer::new(args.output).print(&answer, |answer| text(what, answer, &checked))?;
+    let response = checked_json(&args.file, bytes, &checked);
+    Printer::new(args.output).print(&response, |response| text(what, response, &checked))?;
     print_notes(&checked);
-    Ok(Verdict::Done)
+    Ok(ExitStatus::Done)
 }
 
 /// What a checked backup has, and what it lacks.
 fn checked_json(file: &Path, bytes: u64, checked: &Checked) -> Value {
-    let mut answer = described(file, bytes, &checked.manifest);
-    answer["lost"] = json!(FileList::new(&checked.lost, usize::MAX));
-    answer["unchecked_tasks"] = json!(checked.unchecked_tasks);
-    answer
+    let mut response = described(file, bytes, &checked.manifest);
+    response["lost"] = json!(FileList::new(&checked.lost, usize::MAX));
+    response["unchecked_tasks"] = json!(checked.unchecked_tasks);
+    response
 }
 
 fn print_notes(checked: &Checked) {
@@ -179,7 +179,7 @@ fn print_notes(checked: &Checked) {
     }
 }
 
-fn take(args: &TakeArgs) -> Result<Verdict, Failure> {
+fn take(args: &TakeArgs) -> Result<ExitStatus, Failure> {
     let Some(out) = &args.out else {
         return Err(Failure::Usage(anyhow!("--out names the file to write")));
     };
@@ -196,7 +196,7 @@ fn take(args: &TakeArgs) -> Result<Verdict, Failure> {
             checked.manifest.applied_index
         ));
     }
-    Ok(Verdict::Done)
+    Ok(ExitStatus::Done)
 }
 
 fn to_file(args: &TakeArgs, out: &Path) -> Result<(Checked, Beyond), Failure> {
@@ -226,8 +226,8 @@ fn to_file(args: &TakeArgs, out: &Path) -> Result<(Checked, Beyond), Failure> {
     let checked = checked.map_err(|error| Failure::Usage(not_whole(error, &part)))?;
     drop(waiting);
     publish(&part, out).map_err(Failure::Usage)?;
-    let answer = checked_json(out, file_size(out)?, &checked);
-    Printer::new(args.output).print(&answer, |answer| text(TAKEN, answer, &checked))?;
+    let response = checked_json(out, file_size(out)?, &checked);
+    Printer::new(args.output).print(&response, |response| text(TAKEN, response, &checked))?;
     Ok((checked, beyond))
 }
 
@@ -254,10 +254,10 @@ fn to_standard_output(args: &TakeArgs) -> Result<(Checked, Beyond), Failure> {
         }
     };
     drop(waiting);
-    let answer = checked_json(Path::new(STANDARD_STREAM), bytes, &checked);
+    let response = checked_json(Path::new(STANDARD_STREAM), bytes, &checked);
     tell(&match args.output {
-        Format::Json => format!("{answer:#}"),
-        Format::Text => text(TAKEN, &answer, &checked),
+        Format::Json => format!("{response:#}"),
+        Format::Text => text(TAKEN, &response, &checked),
     });
     Ok((checked, beyond))
 }
@@ -292,7 +292,9 @@ fn stream_from_stopped(
 fn request(args: &TakeArgs) -> Result<(impl Read, Client), Failure> {
     let accept_loss = if args.accept_loss { "&accept_loss=true" } else { "" };
     let path = format!("/api/v1/cluster/backup?keys={}{accept_loss}", !args.without_keys);
-    at_newest_member(&args.access.place(COORDINATOR)?, |it| it.download(&path, args.time_limit))
+    at_newest_member(&args.access.endpoint(COORDINATOR)?, |client| {
+        client.download(&path, args.time_limit)
+    })
 }
 
 /// Downloads the backup from a coordinator into `part`.
@@ -300,7 +302,8 @@ fn download(args: &TakeArgs, part: &Path, waiting: &Waiting) -> Result<(), Failu
     let (mut body, client) = request(args)?;
     let failed = || format!("cannot write {}", part.display());
     let mut file = backup::create(part).map_err(|error| Failure::Usage(error.into()))?;
-    let (mut buffer, mut received) = (vec![0; 1 << 18], 0);
+    let mut buffer = vec![0; 1 << 18];
+    let mut received = 0;
     loop {
         let read = match body.read(&mut buffer) {
             Ok(0) => break,
@@ -344,7 +347,8 @@ fn from_stopped(
     let node = StoppedNode { raft_dir: directory.to_owned(), keys_dir, keys };
     let on_loss = if args.accept_loss { OnLoss::Accept } else { OnLoss::Fail };
     let bucket = bucket_of(args)?;
-    let (key_file, bucket) = (args.key_file.as_deref(), bucket.as_ref());
+    let key_file = args.key_file.as_deref();
+    let bucket = bucket.as_ref();
     let taken = backup::take_from_stopped(&node, destination, work, key_file, bucket, on_loss);
     let removed = fs::remove_dir_all(work);
     let (manifest, committed) = taken?;
@@ -360,14 +364,15 @@ fn bucket_of(args: &TakeArgs) -> anyhow::Result<Option<Bucket>> {
     Bucket::open(&config.bucket).map_err(anyhow::Error::msg)
 }
 
-pub(super) fn restore(args: &RestoreArgs) -> Result<Verdict, Failure> {
+pub(super) fn restore(args: &RestoreArgs) -> Result<ExitStatus, Failure> {
     let overrides = [
         ("coordinator.id", "--id", args.id.as_deref()),
         ("storage.data_dir", "--data-dir", args.data_dir.as_deref()),
     ];
     let loaded = load(&args.load.request(Role::Coordinator, &overrides));
     let config = loaded.map_err(|errors| Failure::Usage(anyhow!("{errors}")))?.config;
-    let (raft, storage) = (&config.raft, &config.storage);
+    let raft = &config.raft;
+    let storage = &config.storage;
     let request = RestoreRequest {
         raft_dir: raft.data_dir.clone(),
         keys_dir: storage.keys_dir.clone(),
@@ -384,12 +389,12 @@ pub(super) fn restore(args: &RestoreArgs) -> Result<Verdict, Failure> {
     let restored = backup::restore(&args.file, &request, on_other_key)
         .map_err(|error| Failure::Usage(error.into()))?;
     drop(waiting);
-    let mut answer = restored_json(&args.file, &request, &restored)?;
+    let mut response = restored_json(&args.file, &request, &restored)?;
     let losses = &restored.losses;
     let lost = FileList::new(&losses.blobs, usize::MAX);
-    answer["lost"] = json!(lost);
-    answer["unreadable"] = json!({"open_tasks": losses.open_tasks, "webhooks": losses.webhooks});
-    Printer::new(args.output).print(&answer, |answer| restored_text(answer, &lost))?;
+    response["lost"] = json!(lost);
+    response["unreadable"] = json!({"open_tasks": losses.open_tasks, "webhooks": losses.webhooks});
+    Printer::new(args.output).print(&response, |response| restored_text(response, &lost))?;
     print_note(&format!(
         "start this coordinator alone first; the others get empty folders, their own \
          raft.advertise_address, and raft.join: [{}] instead of raft.peers and raft.bootstrap. No \
@@ -406,7 +411,7 @@ pub(super) fn restore(args: &RestoreArgs) -> Result<Verdict, Failure> {
             request.keys_dir.display()
         ));
     }
-    Ok(Verdict::Done)
+    Ok(ExitStatus::Done)
 }
 
 fn on_other_key(args: &RestoreArgs, configured: Option<&Path>) -> anyhow::Result<OnOtherKey> {
@@ -476,8 +481,8 @@ const FIELDS: [&str; 8] = [
     "records",
 ];
 
-fn text(what: &str, answer: &Value, checked: &Checked) -> String {
-    let mut rows: Vec<Vec<String>> = FIELDS.iter().map(|name| row(answer, name)).collect();
+fn text(what: &str, response: &Value, checked: &Checked) -> String {
+    let mut rows: Vec<Vec<String>> = FIELDS.iter().map(|name| row(response, name)).collect();
     // A user's circuit has several files.
     let mut files = BTreeMap::new();
     for key in &checked.manifest.keys {
@@ -494,8 +499,8 @@ fn text(what: &str, answer: &Value, checked: &Checked) -> String {
     format!("{what}\n\n{}{lost}", table(&["WHAT", "VALUE"], &rows))
 }
 
-fn row(answer: &Value, name: &str) -> Vec<String> {
-    vec![name.replace('_', " "), printable(&member(answer, name))]
+fn row(response: &Value, name: &str) -> Vec<String> {
+    vec![name.replace('_', " "), printable(&member(response, name))]
 }
 
 fn restored_json(
@@ -503,7 +508,7 @@ fn restored_json(
     request: &RestoreRequest,
     restored: &Restored,
 ) -> Result<Value, Failure> {
-    let mut answer = json!({
+    let mut response = json!({
         "backup": described(file, file_size(file)?, &restored.manifest),
         "cluster": restored.cluster,
         "member": request.founder.name,
@@ -514,14 +519,14 @@ fn restored_json(
     let count = |(status, count): (&zkpnet_ledger::TaskStatus, &u64)| {
         (status.as_str().to_owned(), json!(count))
     };
-    answer["tasks"] = Value::Object(restored.tasks.iter().map(count).collect());
-    Ok(answer)
+    response["tasks"] = Value::Object(restored.tasks.iter().map(count).collect());
+    Ok(response)
 }
 
-fn restored_text(answer: &Value, lost: &FileList) -> String {
+fn restored_text(response: &Value, lost: &FileList) -> String {
     let names = ["cluster", "member", "address", "raft_data_dir", "state_hash"];
-    let mut rows: Vec<Vec<String>> = names.iter().map(|name| row(answer, name)).collect();
-    let tasks = answer.get("tasks").and_then(Value::as_object).into_iter().flatten();
+    let mut rows: Vec<Vec<String>> = names.iter().map(|name| row(response, name)).collect();
+    let tasks = response.get("tasks").and_then(Value::as_object).into_iter().flatten();
     rows.extend(tasks.map(|(status, count)| vec![format!("tasks {status}"), count.to_string()]));
     let table = table(&["WHAT", "VALUE"], &rows);
     let lost = section("missing or damaged; the tasks that need them fail", lost);

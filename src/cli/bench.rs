@@ -1,6 +1,6 @@
 //! `zkpnet bench`: runs the program `zkpnet-bench` with the same arguments.
 
-use super::{Failure, Verdict};
+use super::{ExitStatus, Failure};
 use anyhow::anyhow;
 use std::env::consts::EXE_SUFFIX;
 use std::ffi::OsString;
@@ -18,7 +18,7 @@ pub struct MovedArgs {
 }
 
 /// Returns only if the program cannot be started.
-pub(super) fn run(args: &MovedArgs) -> Result<Verdict, Failure> {
+pub(super) fn run(args: &MovedArgs) -> Result<ExitStatus, Failure> {
     let program = program();
     let error = zkpnet_system::become_program(Command::new(&program).args(&args.arguments));
     Err(Failure::Usage(if error.kind() == io::ErrorKind::NotFound {

@@ -17,7 +17,8 @@ use super::transfer::{
     retry_while_leading, upload,
 };
 use super::{
-    Failure, Format, ServiceArgs, Verdict, print_line, print_note, print_warning, printable, table,
+    ExitStatus, Failure, Format, ServiceArgs, print_line, print_note, print_warning, printable,
+    table,
 };
 use anyhow::anyhow;
 use serde::Serialize;
@@ -188,7 +189,7 @@ struct ReplaceKeyArgs {
     service: MemberService,
 }
 
-pub(super) fn run(args: CircuitArgs) -> Result<Verdict, Failure> {
+pub(super) fn run(args: CircuitArgs) -> Result<ExitStatus, Failure> {
     match args.command {
         CircuitCommand::Add(args) => add(&args),
         CircuitCommand::List(service) => list_circuits(&service),
@@ -204,7 +205,7 @@ pub(super) fn run(args: CircuitArgs) -> Result<Verdict, Failure> {
     }
 }
 
-fn add(args: &AddArgs) -> Result<Verdict, Failure> {
+fn add(args: &AddArgs) -> Result<ExitStatus, Failure> {
     let named = [&args.r1cs, &args.wasm, &args.sym, &args.zkey, &args.ptau].map(Clone::clone);
     let has_files = !args.paths.is_empty() || named.iter().any(Option::is_some);
     let has_choice = args.check_inputs.is_some()
@@ -244,7 +245,7 @@ fn add_files(
     files: &CircuitFiles,
     replaced: Option<&Replaced>,
     client: &Client,
-) -> Result<Verdict, Failure> {
+) -> Result<ExitStatus, Failure> {
     files.named().try_for_each(|(kind, path)| check_size(client, kind, path))?;
     let [r1cs, wasm, sym, zkey, ptau] = &files.0;
     let send = |path: &Option<PathBuf>| path.as_ref().map(|path| upload(client, path)).transpose();
@@ -301,7 +302,7 @@ fn add_files(
         let line = choice.map(|choice| format!("\n  {}", printable(&choice)));
         describe(circuit) + &line.unwrap_or_default()
     })?;
-    Ok(Verdict::Done)
+    Ok(ExitStatus::Done)
 }
 
 fn checking(circuit: &CircuitDocument) -> Option<String> {
@@ -373,7 +374,7 @@ fn describe(circuit: CircuitDocument) -> String {
     printable_lines(&lines)
 }
 
-fn show_circuit(args: &KeyArgs) -> Result<Verdict, Failure> {
+fn show_circuit(args: &KeyArgs) -> Result<ExitStatus, Failure> {
     let circuit = args.service.client()?.get(&circuit_path(&args.circuit), Duration::ZERO)?;
     args.service.printer().show(&circuit, |circuit: CircuitDocument| {
         let facts = [
@@ -385,21 +386,21 @@ fn show_circuit(args: &KeyArgs) -> Result<Verdict, Failure> {
         let facts = facts.into_iter().flatten().map(|fact| format!("\n  {}", printable(&fact)));
         describe(circuit) + &facts.collect::<String>()
     })?;
-    Ok(Verdict::Done)
+    Ok(ExitStatus::Done)
 }
 
-fn remove(args: &RemoveArgs) -> Result<Verdict, Failure> {
+fn remove(args: &RemoveArgs) -> Result<ExitStatus, Failure> {
     let question = || format!("Remove the circuit {} and its files?", args.circuit);
     if !args.consent.is_given(question)? {
-        return Ok(Verdict::No);
+        return Ok(ExitStatus::No);
     }
     let path = circuit_path(&args.circuit);
     args.service.at_leader(|client| Ok(client.delete(&path)?))?;
     print_line(&format!("{} removed", args.circuit))?;
-    Ok(Verdict::Done)
+    Ok(ExitStatus::Done)
 }
 
-fn replace_key(args: &ReplaceKeyArgs) -> Result<Verdict, Failure> {
+fn replace_key(args: &ReplaceKeyArgs) -> Result<ExitStatus, Failure> {
     let path = circuit_path(&args.circuit);
     let present: CircuitDocument = args.service.client()?.read(&path, EXCHANGE_TIMEOUT)?;
     if args.zkey.is_some() && present.circuit_type == "merkle_proof" {
@@ -431,12 +432,14 @@ fn replace_key(args: &ReplaceKeyArgs) -> Result<Verdict, Failure> {
         )
     };
     if replaces.is_some() && !args.consent.is_given(question)? {
-        return Ok(Verdict::No);
+        return Ok(ExitStatus::No);
     }
     let service = &args.service;
-    let send = |file: &PathBuf| at_leader_or_gateway(&service.place()?, |it| upload(it, file));
+    let send =
+        |file: &PathBuf| at_leader_or_gateway(&service.endpoint()?, |client| upload(client, file));
     let key = args.zkey.as_ref().or(args.bellman.as_ref()).map(send).transpose()?;
-    let (key, ptau) = (key.or(args.key.clone()), args.ptau.as_ref().map(send).transpose()?);
+    let key = key.or(args.key.clone());
+    let ptau = args.ptau.as_ref().map(send).transpose()?;
     let response = if present.circuit_type == "merkle_proof" {
         let body = ReplaceKeyRequest { circuit: args.circuit.clone(), key, replaces, ptau };
         service.change_cluster("replace-key", &body)?
@@ -445,8 +448,8 @@ fn replace_key(args: &ReplaceKeyArgs) -> Result<Verdict, Failure> {
         wait_for_replacement(service, &format!("{path}/replace-key"), &body)?
     };
     warn_if_key_changed(present.verifying_key.as_deref(), response["verifying_key"].as_str());
-    service.printer().show(&response, |it: ReplaceKeyResponse| printable(&it.message))?;
-    Ok(Verdict::Done)
+    service.printer().show(&response, |reply: ReplaceKeyResponse| printable(&reply.message))?;
+    Ok(ExitStatus::Done)
 }
 
 /// Repeats the request while the leader checks the key.
@@ -468,16 +471,21 @@ fn wait_for_replacement(
     }
 }
 
-fn list_circuits(service: &ServiceArgs) -> Result<Verdict, Failure> {
+fn list_circuits(service: &ServiceArgs) -> Result<ExitStatus, Failure> {
     let response = service.client()?.list("circuits")?;
     service.printer().show(&response, |CircuitListResponse { mut circuits, .. }| {
         circuits.sort_by_key(|circuit| circuit.circuit_type != "circom");
-        let row = |it: &CircuitDocument| {
-            let origin = it.key_origin.as_deref().unwrap_or("no key yet");
-            let cells: [&str; 5] =
-                [&it.circuit, &it.circuit_type, &it.curve, origin, &cell(&it.verifying_key)];
+        let row = |document: &CircuitDocument| {
+            let origin = document.key_origin.as_deref().unwrap_or("no key yet");
+            let cells: [&str; 5] = [
+                &document.circuit,
+                &document.circuit_type,
+                &document.curve,
+                origin,
+                &cell(&document.verifying_key),
+            ];
             let mut row = cells.map(printable).to_vec();
-            match &*cell(&it.key_problem) {
+            match &*cell(&document.key_problem) {
                 "refused" => row.push("refused by keys.require".to_owned()),
                 "unchecked" => row.push("needs `circuit check`".to_owned()),
                 _ => {}
@@ -488,10 +496,10 @@ fn list_circuits(service: &ServiceArgs) -> Result<Verdict, Failure> {
         let header = ["CIRCUIT", "TYPE", "CURVE", "KEY ORIGIN", "VERIFYING KEY", "PROBLEM"];
         table(&header[..rows.iter().map(Vec::len).fold(5, usize::max)], &rows)
     })?;
-    Ok(Verdict::Done)
+    Ok(ExitStatus::Done)
 }
 
-fn verifying_key(args: &KeyArgs) -> Result<Verdict, Failure> {
+fn verifying_key(args: &KeyArgs) -> Result<ExitStatus, Failure> {
     let path = format!("/api/v1/circuits/{}/verifying-key", percent_encode(&args.circuit));
     let response = args.service.client()?.get(&path, Duration::ZERO)?;
     match args.service.output {
@@ -500,7 +508,7 @@ fn verifying_key(args: &KeyArgs) -> Result<Verdict, Failure> {
         Format::Text => print_line(&response.to_string())?,
         Format::Json => print_line(&format!("{response:#}"))?,
     }
-    Ok(Verdict::Done)
+    Ok(ExitStatus::Done)
 }
 
 #[cfg(test)]

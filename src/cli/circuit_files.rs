@@ -31,13 +31,16 @@ impl CircuitFiles {
         for folder in &folders {
             let found = self.of_one_circuit(files_in(folder)?);
             // A .ptau beside the files need not be that of the key, and checking it takes long.
-            for (kind, slot) in self.0.iter_mut().enumerate().take(4).filter(|(_, it)| it.is_none())
+            for (kind, slot) in
+                self.0.iter_mut().enumerate().take(4).filter(|(_, slot)| slot.is_none())
             {
                 let mut of_kind = of_kind(&found, kind).into_iter();
                 *slot = of_kind.next().cloned();
                 if let Some((first, second)) = slot.as_ref().zip(of_kind.next()) {
                     let shown = |file: &Path| super::printable(&file.to_string_lossy());
-                    let (first, second, kind) = (shown(first), shown(second), KINDS[kind]);
+                    let first = shown(first);
+                    let second = shown(second);
+                    let kind = KINDS[kind];
                     bail!(
                         "there are several .{kind} files, such as {first} and {second}: name one"
                     );
@@ -196,7 +199,8 @@ fn head_of(file: &Path) -> std::io::Result<Vec<u8>> {
 /// The files in a folder, and in its folders `NAME_js`, where circom puts generators.
 fn files_in(folder: &Path) -> anyhow::Result<Vec<PathBuf>> {
     let list = |folder: &Path| -> anyhow::Result<Vec<PathBuf>> {
-        let entries = folder.read_dir().and_then(|all| all.map(|it| Ok(it?.path())).collect());
+        let entries =
+            folder.read_dir().and_then(|all| all.map(|entry| Ok(entry?.path())).collect());
         entries.with_context(|| format!("cannot read {}", folder.display()))
     };
     let mut files = Vec::new();
@@ -208,8 +212,9 @@ fn files_in(folder: &Path) -> anyhow::Result<Vec<PathBuf>> {
         }
     }
     // macOS writes a hidden file beside each file on foreign file systems.
-    let is_hidden =
-        |file: &PathBuf| file.file_name().is_some_and(|it| it.as_encoded_bytes().starts_with(b"."));
+    let is_hidden = |file: &PathBuf| {
+        file.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"."))
+    };
     // A link to a missing key must not look like a folder without a key.
     files.retain(|file| (file.is_file() || !file.exists()) && !is_hidden(file));
     files.sort();

@@ -193,7 +193,8 @@ impl Client {
 
     /// The same with a time limit for each page.
     pub(super) fn list_within(&self, name: &str, limit: Duration) -> Result<Value, CallError> {
-        let (mut items, mut query) = (Vec::new(), String::new());
+        let mut items = Vec::new();
+        let mut query = String::new();
         for _ in 0..LIST_PAGES_MAX {
             let request = Request::get(self.url(&format!("/api/v1/{name}{query}")));
             let request = request.header(ACCEPT, "application/json; pages=true");
@@ -336,7 +337,8 @@ impl Client {
     ) -> Result<impl Read + use<>, CallError> {
         let deadline = Some(Instant::now() + limit);
         let response = self.begin(Request::get(self.url(path)), limit.min(EXCHANGE_TIMEOUT))?;
-        let (body, rest) = (response.into_body(), Bytes::new());
+        let body = response.into_body();
+        let rest = Bytes::new();
         Ok(Download { runtime: self.runtime, body, rest, deadline })
     }
 
@@ -361,7 +363,8 @@ impl Client {
         }
         let response = self.begin(request, EXCHANGE_TIMEOUT)?;
         let is_over = response.status().as_u16() == 204;
-        let (body, rest) = (response.into_body(), Bytes::new());
+        let body = response.into_body();
+        let rest = Bytes::new();
         let stream = Download { runtime: self.runtime, body, rest, deadline: None };
         Ok((!is_over).then_some(stream))
     }
@@ -399,8 +402,10 @@ impl Client {
         match parse_json(body) {
             Ok(problem) if problem.get("code").is_some() => {
                 let text = |name| super::member(&problem, name);
-                let (detail, code) = (text("detail"), text("code"));
-                let (request_id, task_id) = (text("request_id"), text("task_id"));
+                let detail = text("detail");
+                let code = text("code");
+                let request_id = text("request_id");
+                let task_id = text("task_id");
                 CallError::Problem { status, detail, code, request_id, task_id }
             }
             // A proxy answers so if it cannot reach the service, or gives up on a connection.
@@ -480,7 +485,8 @@ struct Download {
 impl Read for Download {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         while self.rest.is_empty() {
-            let (body, deadline) = (&mut self.body, self.deadline);
+            let body = &mut self.body;
+            let deadline = self.deadline;
             let deadline = deadline.unwrap_or_else(|| Instant::now() + SILENCE_MAX);
             let frame = self.runtime.block_on(async { timeout_at(deadline, body.frame()).await });
             let Some(frame) = frame? else { return Ok(0) };
@@ -520,10 +526,10 @@ const HANDSHAKE_LIMIT: Duration = Duration::from_secs(3);
 /// theirs. The question has no secrets, so any certificate will do.
 pub(super) fn url_of(address: &str) -> String {
     let https = format!("https://{address}");
-    let answers = Client::trusting(Trust::Everyone, &https).is_ok_and(|client| {
+    let responses = Client::trusting(Trust::Everyone, &https).is_ok_and(|client| {
         !matches!(client.probe("/livez", HANDSHAKE_LIMIT), Err(CallError::NoResponse { .. }))
     });
-    if answers { https } else { format!("http://{address}") }
+    if responses { https } else { format!("http://{address}") }
 }
 
 /// Whether requests to this URL leave this machine unencrypted.

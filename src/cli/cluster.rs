@@ -4,7 +4,7 @@ use super::cluster_status::{StatusArgs, WaitArgs, status, wait};
 use super::leader::{MemberService, PAGE, RESPONSE_LIMIT, change, change_of, transfer, with_name};
 use super::terminal::Consent;
 use super::workers::show_workers;
-use super::{Failure, Verdict, backup, cluster_files, printable};
+use super::{ExitStatus, Failure, backup, cluster_files, printable};
 use zkpnet_api::{ChangeRequest, ChangeResponse, ClusterResponse};
 
 /// Arguments of `zkpnet cluster`.
@@ -115,7 +115,7 @@ pub(super) struct WorkersArgs {
     service: MemberService,
 }
 
-pub(super) fn run(args: ClusterArgs) -> Result<Verdict, Failure> {
+pub(super) fn run(args: ClusterArgs) -> Result<ExitStatus, Failure> {
     match args.command {
         ClusterCommand::Init(args) => super::setup::init(&args),
         ClusterCommand::Rotate(args) => super::setup::rotate(&args),
@@ -128,7 +128,8 @@ pub(super) fn run(args: ClusterArgs) -> Result<Verdict, Failure> {
         }
         ClusterCommand::TransferLeader(args) => transfer(&args.service, args.to.as_deref()),
         ClusterCommand::Add(args) => {
-            let (address, promote) = (Some(args.address), Some(args.promote));
+            let address = Some(args.address);
+            let promote = Some(args.promote);
             let body = ChangeRequest { address, promote, ..change_of(&args.member) };
             change(&args.service, "add", &body)
         }
@@ -143,7 +144,7 @@ pub(super) fn run(args: ClusterArgs) -> Result<Verdict, Failure> {
                     .to_owned()
             };
             if !args.consent.is_given(question)? {
-                return Ok(Verdict::No);
+                return Ok(ExitStatus::No);
             }
             change(&args.service, "archive-off", &ChangeRequest::default())
         }
@@ -152,32 +153,35 @@ pub(super) fn run(args: ClusterArgs) -> Result<Verdict, Failure> {
     }
 }
 
-fn change_member(action: &str, args: &MemberArgs) -> Result<Verdict, Failure> {
+fn change_member(action: &str, args: &MemberArgs) -> Result<ExitStatus, Failure> {
     change(&args.service, action, &change_of(&args.member))
 }
 
-fn remove(RemoveArgs { of, accept_loss, consent }: &RemoveArgs) -> Result<Verdict, Failure> {
+fn remove(RemoveArgs { of, accept_loss, consent }: &RemoveArgs) -> Result<ExitStatus, Failure> {
     let client = of.service.client()?;
     let question = || {
         let cluster = client.read(PAGE, RESPONSE_LIMIT).unwrap_or_default();
         removal_question(&cluster, &of.member)
     };
     if !consent.is_given(question)? {
-        return Ok(Verdict::No);
+        return Ok(ExitStatus::No);
     }
     let body = ChangeRequest { accept_loss: accept_loss.then_some(true), ..change_of(&of.member) };
     let response = of.service.change_cluster("remove", &body)?;
     of.service.printer().show(&response, |ChangeResponse { message, loss, .. }| {
-        let loss = loss.map(|it| format!("\n{}", cluster_files::describe_loss(&it)));
+        let loss = loss.map(|loss| format!("\n{}", cluster_files::describe_loss(&loss)));
         with_name(&message, &of.member) + &loss.unwrap_or_default()
     })?;
-    Ok(Verdict::Done)
+    Ok(ExitStatus::Done)
 }
 
 /// Asks whether to remove a member, and says how many of the others the cluster then needs.
 fn removal_question(cluster: &ClusterResponse, name: &str) -> String {
-    let others = cluster.members.iter().filter(|it| it.name != name && it.id.to_string() != name);
-    let voters = others.filter(|it| it.kind == "voter").count();
+    let others = cluster
+        .members
+        .iter()
+        .filter(|member| member.name != name && member.id.to_string() != name);
+    let voters = others.filter(|member| member.kind == "voter").count();
     let rest = match voters {
         0 => String::new(),
         _ => format!(" {} of its {voters} voters must then run.", voters / 2 + 1),

@@ -4,7 +4,7 @@ use super::client::decode;
 use super::leader::{MemberService, naming_coordinator};
 use super::output::{cell, table_of};
 use super::terminal::Consent;
-use super::{Failure, Verdict, printable};
+use super::{ExitStatus, Failure, printable};
 use serde_json::json;
 use std::time::Duration;
 use zkpnet_api::{
@@ -27,29 +27,30 @@ pub(super) struct FilesArgs {
     service: MemberService,
 }
 
-pub(super) fn run(args: &FilesArgs) -> Result<Verdict, Failure> {
+pub(super) fn run(args: &FilesArgs) -> Result<ExitStatus, Failure> {
     let service = &args.service;
     if args.accept_loss {
         let question = || "Fail every open task that needs a file which no member has?".to_owned();
         if !args.consent.is_given(question)? {
-            return Ok(Verdict::No);
+            return Ok(ExitStatus::No);
         }
         let response = service.change(|client| {
             let sent = client.post(&format!("{FILES}/accept-loss"), &[], &json!({}));
             sent.map_err(|error| naming_coordinator(error, client))
         })?;
-        service.printer().show(&response, |it: LossResponse| describe_loss(&it.loss))?;
-        return Ok(Verdict::Done);
+        service.printer().show(&response, |reply: LossResponse| describe_loss(&reply.loss))?;
+        return Ok(ExitStatus::Done);
     }
     let client = service.client()?;
     let response =
-        client.get(FILES, Duration::ZERO).map_err(|it| naming_coordinator(it, &client))?;
+        client.get(FILES, Duration::ZERO).map_err(|error| naming_coordinator(error, &client))?;
     service.printer().show(&response, describe)?;
     let FilesResponse { members, bucket, .. } = decode(&response)?;
-    let is_whole =
-        members.iter().all(|it| it.reachable && it.missing.count + it.damaged.count == 0)
-            && bucket.is_none_or(|it| it.error.is_none() && it.missing.count == 0);
-    Ok(if is_whole { Verdict::Done } else { Verdict::No })
+    let is_whole = members
+        .iter()
+        .all(|member| member.reachable && member.missing.count + member.damaged.count == 0)
+        && bucket.is_none_or(|bucket| bucket.error.is_none() && bucket.missing.count == 0);
+    Ok(if is_whole { ExitStatus::Done } else { ExitStatus::No })
 }
 
 pub(super) fn name(FileDocument { digest, circuit, task_id }: &FileDocument) -> String {
@@ -77,15 +78,16 @@ pub(super) fn section(title: &str, list: &FileList) -> String {
 
 fn describe(files: FilesResponse) -> String {
     let mut text =
-        table_of(["ID", "NAME", "MISSING", "DAMAGED", "PROBLEM"], &files.members, |it| {
-            let count =
-                |list: &FileList| if it.reachable { list.count.to_string() } else { "-".into() };
+        table_of(["ID", "NAME", "MISSING", "DAMAGED", "PROBLEM"], &files.members, |member| {
+            let count = |list: &FileList| {
+                if member.reachable { list.count.to_string() } else { "-".into() }
+            };
             [
-                it.id.to_string(),
-                it.name.clone(),
-                count(&it.missing),
-                count(&it.damaged),
-                cell(&it.error),
+                member.id.to_string(),
+                member.name.clone(),
+                count(&member.missing),
+                count(&member.damaged),
+                cell(&member.error),
             ]
         });
     text += &format!("\n\nrequired files: {}", files.required);

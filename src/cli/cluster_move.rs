@@ -1,7 +1,7 @@
 //! `zkpnet cluster move`: records the new address of a member.
 
 use super::leader::{MemberService, change, change_of};
-use super::{Failure, Verdict};
+use super::{ExitStatus, Failure};
 use zkpnet_api::ChangeRequest;
 
 #[derive(Debug, clap::Args)]
@@ -23,7 +23,8 @@ pub(super) struct MoveArgs {
     force: bool,
 }
 
-pub(super) fn run(args: &MoveArgs) -> Result<Verdict, Failure> {
-    let (address, force) = (Some(args.address.clone()), Some(args.force));
+pub(super) fn run(args: &MoveArgs) -> Result<ExitStatus, Failure> {
+    let address = Some(args.address.clone());
+    let force = Some(args.force);
     change(&args.service, "move", &ChangeRequest { address, force, ..change_of(&args.member) })
 }

@@ -3,7 +3,7 @@
 use super::examination::{Examination, HEALTH_LIMIT, examine};
 use super::leader::MemberService;
 use super::output::{cell, table_of};
-use super::{Failure, Verdict, print_error, print_note, printable, size_text};
+use super::{ExitStatus, Failure, print_error, print_note, printable, size_text};
 use serde_json::json;
 use std::collections::VecDeque;
 use std::num::NonZeroUsize;
@@ -21,15 +21,15 @@ pub(super) struct StatusArgs {
     service: MemberService,
 }
 
-pub(super) fn status(args: &StatusArgs) -> Result<Verdict, Failure> {
+pub(super) fn status(args: &StatusArgs) -> Result<ExitStatus, Failure> {
     let service = &args.service;
-    let examination = examine(&service.place()?, &service.client()?, HEALTH_LIMIT)?;
+    let examination = examine(&service.endpoint()?, &service.client()?, HEALTH_LIMIT)?;
     let of_members = examination.faults_of_members();
     let faults = [of_members.clone(), examination.others(true)].concat();
     show(service, &examination, &examination.others(false), &faults)?;
     // Scripts restart the next member when this succeeds. A full queue must not stop them.
     let decisive = if args.strict { faults } else { of_members };
-    Ok(if decisive.is_empty() { Verdict::Done } else { Verdict::No })
+    Ok(if decisive.is_empty() { ExitStatus::Done } else { ExitStatus::No })
 }
 
 fn show(
@@ -42,7 +42,8 @@ fn show(
     if let Some(response) = response.as_object_mut() {
         response.insert("findings".to_owned(), json!(findings));
     }
-    let mut lines: Vec<String> = warnings.iter().map(|it| format!("\nwarning: {it}")).collect();
+    let mut lines: Vec<String> =
+        warnings.iter().map(|warning| format!("\nwarning: {warning}")).collect();
     lines.extend((!faults.is_empty()).then(|| format!("\nNOT HEALTHY: {}", faults.join("; "))));
     service.printer().print(&response, |_| describe(page) + &lines.concat())?;
     Ok(())
@@ -71,8 +72,10 @@ fn describe(cluster: &ClusterResponse) -> String {
     };
     let or_none = |text: &Option<String>| printable(text.as_deref().unwrap_or("none"));
     // Timestamps of this form sort correctly as text.
-    let ends =
-        cluster.members.iter().filter_map(|it| Some((it.certificate_ends_at.as_ref()?, &it.name)));
+    let ends = cluster
+        .members
+        .iter()
+        .filter_map(|member| Some((member.certificate_ends_at.as_ref()?, &member.name)));
     let certificate = ends.min().map_or_else(String::new, |(end, of)| {
         let [of, day] = [of.as_str(), end.split('T').next().unwrap_or_default()].map(printable);
         format!("\nthe first certificate to end is that of {of}, on {day}")
@@ -164,20 +167,22 @@ impl Commits {
 }
 
 /// Polls until the cluster has been healthy for long enough, or the time limit is reached.
-pub(super) fn wait(args: &WaitArgs) -> Result<Verdict, Failure> {
+pub(super) fn wait(args: &WaitArgs) -> Result<ExitStatus, Failure> {
     if args.timeout <= args.stable_for {
         return Err(Failure::Usage(anyhow::anyhow!("--timeout must be longer than --stable-for")));
     }
     let service = &args.service;
-    let (place, client) = (service.place()?, service.client()?);
-    let (began, waiting) = (Instant::now(), Waiting::new("asking the cluster"));
+    let endpoint = service.endpoint()?;
+    let client = service.client()?;
+    let began = Instant::now();
+    let waiting = Waiting::new("asking the cluster");
     let mut healthy_since = None;
     let mut told = String::new();
     let mut commits = Commits::default();
     loop {
         let asked = Instant::now();
         let left = args.timeout.saturating_sub(began.elapsed());
-        let response = examine(&place, &client, left.clamp(ASK_EVERY, HEALTH_LIMIT));
+        let response = examine(&endpoint, &client, left.clamp(ASK_EVERY, HEALTH_LIMIT));
         let reason = match &response {
             Ok(response) => {
                 let behind = commits.behind(&response.page, asked);
@@ -202,7 +207,7 @@ pub(super) fn wait(args: &WaitArgs) -> Result<Verdict, Failure> {
                     &[response.others(true), response.others(false)].concat(),
                     &[],
                 )?;
-                return Ok(Verdict::Done);
+                return Ok(ExitStatus::Done);
             }
         } else {
             healthy_since = None;
@@ -216,7 +221,7 @@ pub(super) fn wait(args: &WaitArgs) -> Result<Verdict, Failure> {
             drop(waiting);
             let reason = if told.is_empty() { told } else { format!(": {told}") };
             print_error(&format!("the cluster was not healthy in time{reason}"));
-            return Ok(Verdict::NoAnswer);
+            return Ok(ExitStatus::NoAnswer);
         }
         std::thread::sleep(ASK_EVERY);
     }

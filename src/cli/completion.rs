@@ -3,7 +3,7 @@
 use super::client::decode;
 use super::context::{self, Access};
 use super::tree::built;
-use super::{Failure, Verdict, stored_contexts};
+use super::{ExitStatus, Failure, stored_contexts};
 use clap::{Arg, Args as _, FromArgMatches as _};
 use std::time::Duration;
 use zkpnet_api::CircuitListResponse;
@@ -11,16 +11,16 @@ pub(super) use zkpnet_offline::completion::{CompleteArgs, CompletionArgs};
 use zkpnet_offline::completion::{Lookup, option_of};
 
 /// The user's shell waits for the service this long.
-const PATIENCE: Duration = Duration::from_secs(2);
+const WAIT_LIMIT: Duration = Duration::from_secs(2);
 
-pub(super) fn completion(args: &CompletionArgs) -> Result<Verdict, Failure> {
+pub(super) fn completion(args: &CompletionArgs) -> Result<ExitStatus, Failure> {
     args.print()?;
-    Ok(Verdict::Done)
+    Ok(ExitStatus::Done)
 }
 
-pub(super) fn complete(args: &CompleteArgs) -> Result<Verdict, Failure> {
+pub(super) fn complete(args: &CompleteArgs) -> Result<ExitStatus, Failure> {
     args.print(built(), lookup_for)?;
-    Ok(Verdict::Done)
+    Ok(ExitStatus::Done)
 }
 
 fn lookup_for(argument: &Arg) -> Option<Lookup> {
@@ -53,7 +53,8 @@ fn circuits(words: &[String]) -> Option<Vec<String>> {
     let parser = Access::augment_args(clap::Command::new("").no_binary_name(true));
     let own = options_for(&parser, words);
     let access = Access::from_arg_matches(&parser.try_get_matches_from(own).ok()?).ok()?;
-    let response = access.client(context::GATEWAY).ok()?.list_within("circuits", PATIENCE).ok()?;
+    let response =
+        access.client(context::GATEWAY).ok()?.list_within("circuits", WAIT_LIMIT).ok()?;
     let CircuitListResponse { circuits, .. } = decode(&response).ok()?;
     let names =
         circuits.into_iter().map(|listed| listed.circuit.trim_end_matches(":latest").into());

@@ -6,7 +6,7 @@ use super::node_args::{LoadArgs, Override, load_whole};
 use super::own_node::{OwnNode, local_url};
 use super::service_user::unreadable_files;
 use super::{
-    Failure, Verdict, duration, print_error, print_line, print_note, print_warning, printable,
+    ExitStatus, Failure, duration, print_error, print_line, print_note, print_warning, printable,
 };
 use anyhow::Context as _;
 use std::path::PathBuf;
@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 use zkpnet_api::NodeHealth;
 use zkpnet_base::common::millis;
 use zkpnet_base::reload::LOOK_EVERY;
-use zkpnet_base::tls::{ClusterToken, Flaw, Purpose, TlsFiles, read_authorities};
+use zkpnet_base::tls::{ClusterToken, Defect, Purpose, TlsFiles, read_authorities};
 use zkpnet_config::{Config, LoadRequest, Loaded, Role, render_effective};
 use zkpnet_sealing::DataKey;
 
@@ -63,7 +63,7 @@ pub(super) struct Certificate {
     /// When it expires, in seconds since 1970.
     pub(super) ends_at: i64,
     /// Each flaw, and whether peers will refuse the certificate for it.
-    pub(super) flaws: Vec<(Flaw, bool)>,
+    pub(super) flaws: Vec<(Defect, bool)>,
 }
 
 /// Checks the same as a node does at its start: that certificates match their keys, that the token
@@ -82,20 +82,22 @@ pub fn rehearse_start(request: &LoadRequest) -> anyhow::Result<Loaded> {
 }
 
 fn read_secrets(config: &Config) -> anyhow::Result<Vec<Certificate>> {
-    let (http, raft, worker) = (&config.http, &config.raft, &config.worker);
+    let http = &config.http;
+    let raft = &config.raft;
+    let worker = &config.worker;
     let has_peers = raft.peers.len() > 1 || !raft.join.is_empty();
     let mut certificates = Vec::new();
     let mut check = |setting, is_enabled, files: [&Option<PathBuf>; 3], purpose| {
         let (true, [Some(cert), Some(key), ca]) = (is_enabled, files) else { return Ok(()) };
         let files = TlsFiles { cert: cert.clone(), key: key.clone(), ca: ca.clone() };
         let (ends_at, flaws) = files.check(&purpose)?;
-        let is_refused = |flaw| match (flaw, &purpose) {
-            (Flaw::Expired | Flaw::NotYetValid, _) | (Flaw::Usage, Purpose::Worker) => true,
+        let is_refused = |defect| match (defect, &purpose) {
+            (Defect::Expired | Defect::NotYetValid, _) | (Defect::Usage, Purpose::Worker) => true,
             // The node may get its address from a flag or a variable that this command lacks.
-            (Flaw::Host, _) => false,
+            (Defect::Host, _) => false,
             (_, purpose) => has_peers && matches!(purpose, Purpose::Coordinator(_)),
         };
-        let flaws = flaws.into_iter().map(|flaw| (flaw, is_refused(flaw))).collect();
+        let flaws = flaws.into_iter().map(|defect| (defect, is_refused(defect))).collect();
         certificates.push(Certificate { setting, ends_at, flaws });
         anyhow::Ok(())
     };
@@ -126,22 +128,22 @@ fn read_secrets(config: &Config) -> anyhow::Result<Vec<Certificate>> {
 pub(super) fn refuse_flaws(certificates: Vec<Certificate>) -> anyhow::Result<Vec<String>> {
     let mut doubts = Vec::new();
     for Certificate { setting, flaws, .. } in certificates {
-        for (flaw, is_refused) in flaws {
-            anyhow::ensure!(!is_refused, "{setting}: {flaw}");
-            doubts.push(format!("{setting}: {flaw}"));
+        for (defect, is_refused) in flaws {
+            anyhow::ensure!(!is_refused, "{setting}: {defect}");
+            doubts.push(format!("{setting}: {defect}"));
         }
     }
     Ok(doubts)
 }
 
-pub(super) fn run(args: &ConfigArgs) -> Result<Verdict, Failure> {
+pub(super) fn run(args: &ConfigArgs) -> Result<ExitStatus, Failure> {
     match &args.command {
         ConfigCommand::Check(args) => check(args),
         ConfigCommand::Wait(args) => wait(args),
     }
 }
 
-fn check(args: &CheckArgs) -> Result<Verdict, Failure> {
+fn check(args: &CheckArgs) -> Result<ExitStatus, Failure> {
     let no_overrides: [Override<'_>; 0] = [];
     match load_whole(&args.load.request(args.role, &no_overrides)) {
         Ok(loaded) => {
@@ -153,7 +155,7 @@ fn check(args: &CheckArgs) -> Result<Verdict, Failure> {
                 print_warning(&format!("{}; {}", file.found, file.advice));
             }
             print_line(&render_effective(&loaded))?;
-            Ok(Verdict::Done)
+            Ok(ExitStatus::Done)
         }
         Err(errors) => {
             // The caller prints the last error, since it also sets the exit code.
@@ -168,7 +170,7 @@ fn check(args: &CheckArgs) -> Result<Verdict, Failure> {
     }
 }
 
-fn wait(args: &WaitArgs) -> Result<Verdict, Failure> {
+fn wait(args: &WaitArgs) -> Result<ExitStatus, Failure> {
     let began = Instant::now();
     for file in &args.files {
         let node = OwnNode::read(file).map_err(Failure::Usage)?;
@@ -179,14 +181,14 @@ fn wait(args: &WaitArgs) -> Result<Verdict, Failure> {
                 _ if began.elapsed() < args.timeout => std::thread::sleep(LOOK_EVERY / 2),
                 Ok(Some(obstacle)) => {
                     print_error(&format!("{}: {}", file.display(), printable(&obstacle)));
-                    return Ok(Verdict::No);
+                    return Ok(ExitStatus::No);
                 }
                 Err(error) => return Err(error.into()),
             }
         }
         print_line(&format!("{}: the {} uses its files", file.display(), node.role))?;
     }
-    Ok(Verdict::Done)
+    Ok(ExitStatus::Done)
 }
 
 /// Why the node does not use its files as they were at `began`, if so.
@@ -196,9 +198,13 @@ fn obstacle(client: &Client, began: Instant) -> Result<Option<String>, CallError
     // A second request, so that the findings are no older than the age.
     let health: NodeHealth = client.read("/health", RESPONSE_LIMIT)?;
     let name = health.raft.map(|raft| raft.node_id);
-    let own = health.findings.into_iter().filter(|it| it.member.is_none() || it.member == name);
-    let refused = own.filter(|it| it.code == "file_unusable" || it.code == "certificate_invalid");
-    let refused: Vec<String> = refused.map(|it| it.detail).collect();
+    let own = health
+        .findings
+        .into_iter()
+        .filter(|finding| finding.member.is_none() || finding.member == name);
+    let refused = own
+        .filter(|finding| finding.code == "file_unusable" || finding.code == "certificate_invalid");
+    let refused: Vec<String> = refused.map(|finding| finding.detail).collect();
     Ok(match health.files_checked_ms_ago.and(age) {
         _ if !refused.is_empty() => Some(refused.join("; ")),
         Some(age) if age < waited => None,

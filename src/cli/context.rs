@@ -78,7 +78,7 @@ pub(super) struct Access {
     ca_file: Option<PathBuf>,
     /// A command keeps its service. Its token may also be in a pipe, which can be read only once.
     #[arg(skip)]
-    found: OnceLock<Box<Place>>,
+    found: OnceLock<Box<Endpoint>>,
 }
 
 impl fmt::Debug for Access {
@@ -89,9 +89,9 @@ impl fmt::Debug for Access {
 
 impl Access {
     /// Finds the service. `usual` is the address if nothing names one.
-    pub(super) fn place(&self, usual: &str) -> Result<Place, Failure> {
-        if let Some(place) = self.found.get() {
-            return Ok(Place::clone(place));
+    pub(super) fn endpoint(&self, usual: &str) -> Result<Endpoint, Failure> {
+        if let Some(endpoint) = self.found.get() {
+            return Ok(Endpoint::clone(endpoint));
         }
         let mut choice = self.choice()?;
         let node = match (&self.config, &choice.server) {
@@ -103,18 +103,18 @@ impl Access {
                 node
             }
         };
-        let place = choice.open(node.as_ref()).map_err(Failure::Usage)?;
-        Ok(Place::clone(self.found.get_or_init(|| Box::new(place))))
+        let endpoint = choice.open(node.as_ref()).map_err(Failure::Usage)?;
+        Ok(Endpoint::clone(self.found.get_or_init(|| Box::new(endpoint))))
     }
 
     /// The service that an option other than `--config`, a variable or a context names.
-    pub(super) fn named_place(&self) -> Result<Option<Place>, Failure> {
+    pub(super) fn named_endpoint(&self) -> Result<Option<Endpoint>, Failure> {
         let choice = Self { config: None, ..self.clone() }.choice()?;
         choice.server.is_some().then(|| choice.open(None).map_err(Failure::Usage)).transpose()
     }
 
-    /// The node as a service, if [`Self::named_place`] has found none.
-    pub(super) fn place_of(&self, node: &OwnNode) -> Result<Place, Failure> {
+    /// The node as a service, if [`Self::named_endpoint`] has found none.
+    pub(super) fn endpoint_of(&self, node: &OwnNode) -> Result<Endpoint, Failure> {
         self.choice()?.open(Some(node)).map_err(Failure::Usage)
     }
 
@@ -125,14 +125,14 @@ impl Access {
     }
 
     pub(super) fn client(&self, usual: &str) -> Result<Client, Failure> {
-        let place = self.place(usual)?;
-        place.client(&place.server)
+        let endpoint = self.endpoint(usual)?;
+        endpoint.client(&endpoint.server)
     }
 
     /// The options that were given, for a command that asks the same service. The API key is
     /// secret, so it is left out.
     pub(super) fn named(&self) -> impl Iterator<Item = (&'static str, String)> {
-        let path = |path: &Option<PathBuf>| path.as_ref().map(|it| it.display().to_string());
+        let path = |path: &Option<PathBuf>| path.as_ref().map(|path| path.display().to_string());
         let options = [
             ("server", self.server.clone()),
             ("context", self.context.clone()),
@@ -170,7 +170,7 @@ impl Access {
             self.ca_file.clone().or_else(|| context.and_then(|context| context.ca_file.clone()));
         let server = server.or_else(|| usual(SERVER_VARIABLE));
         Ok(Choice {
-            allows_plaintext: server.as_ref().is_some_and(|it| it.starts_with("http://")),
+            allows_plaintext: server.as_ref().is_some_and(|url| url.starts_with("http://")),
             server,
             api_key,
             token_file,
@@ -193,7 +193,7 @@ struct Choice {
 
 impl Choice {
     /// Reads the files. `node` supplies what was not chosen.
-    fn open(self, node: Option<&OwnNode>) -> anyhow::Result<Place> {
+    fn open(self, node: Option<&OwnNode>) -> anyhow::Result<Endpoint> {
         // The node's token goes only to the node itself.
         let asked = node.filter(|_| self.server.is_none());
         let own_token = asked.and_then(OwnNode::token_file);
@@ -214,13 +214,13 @@ impl Choice {
             (None, Some(node)) => node.trust()?,
             (None, None) => Trust::Browsers,
         };
-        Ok(Place { server, allows_plaintext, bearer, trust, token_file, ca_file: self.ca_file })
+        Ok(Endpoint { server, allows_plaintext, bearer, trust, token_file, ca_file: self.ca_file })
     }
 }
 
 /// A service that can be called.
 #[derive(Clone)]
-pub(super) struct Place {
+pub(super) struct Endpoint {
     pub(super) server: String,
     allows_plaintext: bool,
     bearer: Option<String>,
@@ -229,7 +229,7 @@ pub(super) struct Place {
     ca_file: Option<PathBuf>,
 }
 
-impl Place {
+impl Endpoint {
     /// The URL of a member that the service has named by `host:port`. Plain HTTP leaves this
     /// machine only with the user's consent.
     pub(super) fn url_of_member(&self, address: &str) -> String {
@@ -295,8 +295,8 @@ mod tests {
         ] {
             let access = Access { server: Some(server.to_owned()), ..Access::default() };
             let choice = access.choose(&|_| None, || Ok(Contexts::default())).unwrap();
-            let place = choice.open(None).unwrap();
-            assert_eq!([&place.server, &place.url_of_member("leader:8090")], [url, leader]);
+            let endpoint = choice.open(None).unwrap();
+            assert_eq!([&endpoint.server, &endpoint.url_of_member("leader:8090")], [url, leader]);
         }
         assert_eq!(with_scheme("127.0.0.1:8090", true), "https://127.0.0.1:8090");
         assert_eq!(with_scheme("http://127.0.0.1:8090", true), "http://127.0.0.1:8090");
@@ -304,7 +304,8 @@ mod tests {
 
     #[test]
     fn options_win_over_a_named_context_over_variables_over_the_context_in_use() {
-        let (none, unset): (_, &[(&str, &str)]) = (Access::default(), &[]);
+        let none = Access::default();
+        let unset: &[(&str, &str)] = &[];
         let server = Access { server: Some("option".to_owned()), ..Access::default() };
         let context = Access { context: Some("test".to_owned()), ..Access::default() };
         let config = Access { config: Some("node.yaml".into()), ..Access::default() };

@@ -5,7 +5,7 @@
 //! compare, and whether the leader answers this client.
 
 use super::client::{CallError, Client, decode};
-use super::context::Place;
+use super::context::Endpoint;
 use super::output::cell;
 use super::printable;
 use serde_json::Value;
@@ -45,7 +45,7 @@ impl Examination {
     /// The other findings: those for which `--strict` fails, or the rest.
     pub(super) fn others(&self, are_faults: bool) -> Vec<String> {
         let others = self.findings.iter().filter(|finding| !is_of_members(finding));
-        others.filter(|it| it.fails_strict_check() == are_faults).map(sentence).collect()
+        others.filter(|finding| finding.fails_strict_check() == are_faults).map(sentence).collect()
     }
 }
 
@@ -59,7 +59,7 @@ fn sentence(finding: &Finding) -> String {
 
 /// Asks the service of `client`, which is that of `place`. `limit` holds for each of its responses.
 pub(super) fn examine(
-    place: &Place,
+    endpoint: &Endpoint,
     client: &Client,
     limit: Duration,
 ) -> Result<Examination, CallError> {
@@ -70,7 +70,8 @@ pub(super) fn examine(
     let mut findings = Finding::merge([page.keys.clone(), findings_in(&health)]);
     // A gateway checks the leader itself, and so has no `raft`.
     let follower = health.raft.filter(|raft| !raft.is_leader);
-    let Some((own, leader)) = follower.and_then(|own| Some((own, leader_of(place, &page)?))) else {
+    let Some((own, leader)) = follower.and_then(|own| Some((own, leader_of(endpoint, &page)?)))
+    else {
         return Ok(Examination { json, page, findings });
     };
     let asked = Instant::now();
@@ -130,16 +131,18 @@ pub(super) fn findings_in(health: &NodeHealth) -> Vec<Finding> {
 
 /// A client for the leader. `None` if this machine does not reach its port, which is no fault of
 /// the cluster.
-fn leader_of(place: &Place, page: &ClusterResponse) -> Option<Client> {
+fn leader_of(endpoint: &Endpoint, page: &ClusterResponse) -> Option<Client> {
     let address = page.leader_address().filter(|address| accepts(address, CONNECT_LIMIT))?;
-    let scheme = place.server.split_once("://").map_or("http", |(scheme, _)| scheme);
-    place.client_without_credentials(&format!("{scheme}://{address}")).ok()
+    let scheme = endpoint.server.split_once("://").map_or("http", |(scheme, _)| scheme);
+    endpoint.client_without_credentials(&format!("{scheme}://{address}")).ok()
 }
 
 /// A finding if the leader's page lacks the member. A later member may have taken its name.
 fn removal(name: &str, own: &ClusterResponse, of_leader: &ClusterResponse) -> Option<Finding> {
-    let id_in = |page: &ClusterResponse| Some(page.members.iter().find(|it| it.name == name)?.id);
-    let (own, current) = (id_in(own), id_in(of_leader));
+    let id_in =
+        |page: &ClusterResponse| Some(page.members.iter().find(|member| member.name == name)?.id);
+    let own = id_in(own);
+    let current = id_in(of_leader);
     let is_removed = current.is_none() || own.is_some() && own != current;
     is_removed.then(|| Finding::fault("removed", "it was removed from the cluster").of(name))
 }
@@ -240,8 +243,8 @@ mod tests {
         assert_eq!(complaints(&response()), [""; 0]);
         let with = |pointer: &str, value: Value| {
             let mut response = response();
-            if let Some(place) = response.pointer_mut(pointer) {
-                *place = value;
+            if let Some(endpoint) = response.pointer_mut(pointer) {
+                *endpoint = value;
             }
             complaints(&response)
         };

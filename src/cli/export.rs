@@ -3,7 +3,7 @@
 use super::client::{CallError, EXCHANGE_TIMEOUT, circuit_path};
 use super::submission::{task_path, whole_id};
 use super::transfer::download;
-use super::{Failure, ServiceArgs, Verdict, print_line, print_warning, printable};
+use super::{ExitStatus, Failure, ServiceArgs, print_line, print_warning, printable};
 use anyhow::{Context as _, anyhow};
 use serde_json::Value;
 use std::path::{Path, PathBuf};
@@ -11,7 +11,7 @@ use std::time::Duration;
 use zkpnet_api::{ExportResponse, ExportedProof};
 use zkpnet_export::snarkjs::read_verification_key;
 use zkpnet_offline::draft::{Draft, OTHER_CONTENTS, Overwrite, Readers};
-use zkpnet_offline::output_file::{check_places, write_files};
+use zkpnet_offline::output_file::{check_destinations, write_files};
 use zkpnet_offline::typed_file::{decode, read_bytes};
 
 /// No key or contract that a service exports is larger.
@@ -70,7 +70,7 @@ pub(super) enum Program {
     EvmGeneral,
 }
 
-pub(super) fn export_files(args: &ExportFilesArgs) -> Result<Verdict, Failure> {
+pub(super) fn export_files(args: &ExportFilesArgs) -> Result<ExitStatus, Failure> {
     let client = args.service.client()?;
     // An unknown circuit is an error, and a missing file is not.
     client.get(&circuit_path(&args.circuit), Duration::ZERO)?;
@@ -96,7 +96,7 @@ pub(super) fn export_files(args: &ExportFilesArgs) -> Result<Verdict, Failure> {
     };
     let written: anyhow::Result<Vec<String>> = drafts.into_iter().map(publish).collect();
     print_line(&written.map_err(Failure::Usage)?.join("\n"))?;
-    Ok(Verdict::Done)
+    Ok(ExitStatus::Done)
 }
 
 impl Program {
@@ -130,17 +130,17 @@ impl Program {
         let contents = [content_of(proof_file, proof)?, content_of(signals_file, signals)?];
         create_folder(folder)?;
         let paths = [proof_file, signals_file].map(|file| folder.join(file));
-        check_places(&[&paths[0], &paths[1]], "json", &[])?;
+        check_destinations(&[&paths[0], &paths[1]], "json", &[])?;
         write_files(&[(&paths[0], &contents[0]), (&paths[1], &contents[1])], Readers::Anyone)
     }
 }
 
-pub(super) fn export_proof(args: &ExportArgs) -> Result<Verdict, Failure> {
+pub(super) fn export_proof(args: &ExportArgs) -> Result<ExitStatus, Failure> {
     let ExportArgs { overwrite, dev_key, .. } = *args;
     let task = whole_id(&args.service, &args.task)?;
     let destination = Destination { folder: &args.to, overwrite, dev_key };
     print_line(&destination.export(&args.service, &task, args.format)?)?;
-    Ok(Verdict::Done)
+    Ok(ExitStatus::Done)
 }
 
 /// Where the files of a proof go, and what the user allows there.
@@ -178,14 +178,14 @@ impl Destination<'_> {
         let contents: Vec<Vec<u8>> = contents.collect::<anyhow::Result<_>>()?;
         create_folder(self.folder)?;
         let paths = files.map(|file| self.folder.join(file));
-        let places = paths.each_ref().map(PathBuf::as_path);
-        check_places(&places, "json", &[])?;
+        let positions = paths.each_ref().map(PathBuf::as_path);
+        check_destinations(&positions, "json", &[])?;
         let mut has_key = false;
-        self.overwrite.check(places[2], || {
-            has_key = has_same_key(places[2], &contents[2])?;
+        self.overwrite.check(positions[2], || {
+            has_key = has_same_key(positions[2], &contents[2])?;
             Ok((!has_key).then_some(OTHER_CONTENTS))
         })?;
-        let new: Vec<_> = places.into_iter().zip(contents.iter().map(Vec::as_slice)).collect();
+        let new: Vec<_> = positions.into_iter().zip(contents.iter().map(Vec::as_slice)).collect();
         write_files(&new[..if has_key { 2 } else { 3 }], Readers::Anyone)?;
         Ok(paths)
     }

@@ -3,7 +3,9 @@
 use super::client::decode;
 use super::output::{cell, printable_lines};
 use super::submission::{task_path, whole_id};
-use super::{Failure, Format, ServiceArgs, Verdict, print_line, print_note, print_text, printable};
+use super::{
+    ExitStatus, Failure, Format, ServiceArgs, print_line, print_note, print_text, printable,
+};
 use serde_json::Value;
 use std::io::{BufRead, BufReader, Read as _};
 use std::time::{Duration, Instant};
@@ -36,12 +38,14 @@ pub(super) struct ExplainArgs {
 }
 
 /// Shows the events of a task until it has ended, or those of all tasks.
-pub(super) fn watch(args: &WatchArgs) -> Result<Verdict, Failure> {
+pub(super) fn watch(args: &WatchArgs) -> Result<ExitStatus, Failure> {
     let path = match &args.id {
         Some(id) => task_path(&whole_id(&args.service, id)?) + "/events",
         None => "/api/v1/events".to_owned(),
     };
-    let (mut last_id, mut heard_at, mut pause) = (String::new(), None, RECONNECT_PAUSE);
+    let mut last_id = String::new();
+    let mut heard_at = None;
+    let mut pause = RECONNECT_PAUSE;
     loop {
         match args.service.client()?.events(&path, &last_id) {
             Ok(Some(stream)) => {
@@ -51,15 +55,15 @@ pub(super) fn watch(args: &WatchArgs) -> Result<Verdict, Failure> {
                     show(&event, &data, args.service.output)?;
                     last_id = event.id.unwrap_or(last_id);
                     match data.status.0.as_str() {
-                        "completed" if args.id.is_some() => return Ok(Verdict::Done),
-                        "failed" | "cancelled" if args.id.is_some() => return Ok(Verdict::No),
+                        "completed" if args.id.is_some() => return Ok(ExitStatus::Done),
+                        "failed" | "cancelled" if args.id.is_some() => return Ok(ExitStatus::No),
                         _ => {}
                     }
                 }
                 (heard_at, pause) = (Some(Instant::now()), RECONNECT_PAUSE);
             }
             // The task's last event was shown.
-            Ok(None) => return Ok(Verdict::Done),
+            Ok(None) => return Ok(ExitStatus::Done),
             Err(error) => {
                 let is_lost = heard_at.is_none_or(|at: Instant| at.elapsed() > RECONNECT_MAX);
                 if error.is_refusal() || is_lost {
@@ -81,7 +85,8 @@ struct Event {
 
 /// Reads the next block. `None` when the stream ends or breaks, also within a block.
 fn next_event(stream: &mut impl BufRead) -> Option<Event> {
-    let (mut event, mut line) = (Event::default(), String::new());
+    let mut event = Event::default();
+    let mut line = String::new();
     loop {
         line.clear();
         stream.by_ref().take(LINE_BYTES_MAX).read_line(&mut line).ok()?;
@@ -114,11 +119,11 @@ fn show(event: &Event, data: &EventDocument, format: Format) -> Result<(), Failu
     Ok(())
 }
 
-pub(super) fn explain(args: &ExplainArgs) -> Result<Verdict, Failure> {
+pub(super) fn explain(args: &ExplainArgs) -> Result<ExitStatus, Failure> {
     let client = args.service.client()?;
     let path = task_path(&whole_id(&args.service, &args.id)?) + "/explain";
     args.service.printer().show(&client.get(&path, Duration::ZERO)?, describe)?;
-    Ok(Verdict::Done)
+    Ok(ExitStatus::Done)
 }
 
 /// How an attempt has ended, with its cause and message.
@@ -132,11 +137,11 @@ fn describe(task: ExplainResponse) -> String {
     let mut lines = facts.map(|(name, value)| format!("{name:12} {value}")).to_vec();
     lines.extend(task.tenant.map(|tenant| format!("{:12} {tenant}", "tenant")));
     lines.push(format!("{}  submitted", task.submitted_at));
-    for it in &task.attempts {
-        let step = |time: &str, what: &str| format!("{time}  attempt {}: {what}", it.attempt);
-        lines.push(step(&it.granted_at, &format!("assigned to {}", it.worker_id)));
-        lines.extend(it.started_at.iter().map(|time| step(time, "started")));
-        lines.extend(it.ended_at.iter().map(|time| step(time, &outcome(it))));
+    for attempt in &task.attempts {
+        let step = |time: &str, what: &str| format!("{time}  attempt {}: {what}", attempt.attempt);
+        lines.push(step(&attempt.granted_at, &format!("assigned to {}", attempt.worker_id)));
+        lines.extend(attempt.started_at.iter().map(|time| step(time, "started")));
+        lines.extend(attempt.ended_at.iter().map(|time| step(time, &outcome(attempt))));
     }
     if let Some(time) = task.ended_at {
         lines.push(format!("{time}  {}", task.status.0));

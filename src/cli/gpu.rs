@@ -1,6 +1,6 @@
 //! `zkpnet gpu check`: compares this machine's cards with its CPU, and times them.
 
-use crate::{Failure, Verdict};
+use crate::{ExitStatus, Failure};
 use anyhow::{Context as _, anyhow};
 use std::io::Write;
 use std::sync::Arc;
@@ -38,7 +38,7 @@ Example:
     },
 }
 
-pub(crate) fn run(args: &GpuArgs) -> Result<Verdict, Failure> {
+pub(crate) fn run(args: &GpuArgs) -> Result<ExitStatus, Failure> {
     let GpuCommand::Check { power } = args.command;
     let cards = zkpnet_prover::cards().map_err(|error| Failure::Usage(error.into()))?;
     if cards.choice() == Choice::Cpu {
@@ -70,7 +70,7 @@ pub(crate) fn run(args: &GpuArgs) -> Result<Verdict, Failure> {
         out,
         "\nAll proofs equal the CPU's. Times are in ms, and phases are timed one at a time."
     )?;
-    Ok(Verdict::Done)
+    Ok(ExitStatus::Done)
 }
 
 fn print_proofs(

@@ -1,7 +1,7 @@
 //! `zkpnet healthcheck`: checks one node and exits with 0 or 1. Container images have no `curl`.
 
 use super::client::{CallError, Client, on_this_machine, with_scheme};
-use super::{Failure, Verdict, print_error, print_line};
+use super::{ExitStatus, Failure, print_error, print_line};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -25,7 +25,7 @@ pub struct HealthcheckArgs {
     ready: bool,
 }
 
-pub(super) fn check_health(args: &HealthcheckArgs) -> Result<Verdict, Failure> {
+pub(super) fn check_health(args: &HealthcheckArgs) -> Result<ExitStatus, Failure> {
     let path = if args.ready { "/readyz" } else { "/livez" };
     let began = Instant::now();
     let has_ca_file = std::env::var_os(super::CA_VARIABLE).is_some_and(|file| !file.is_empty());
@@ -40,12 +40,12 @@ pub(super) fn check_health(args: &HealthcheckArgs) -> Result<Verdict, Failure> {
     {
         Ok(()) => {
             print_line("ok")?;
-            Ok(Verdict::Done)
+            Ok(ExitStatus::Done)
         }
         Err(errors) => {
             errors.iter().for_each(|error| print_error(&error.to_string()));
             // Docker accepts only 1 as the code for "unhealthy".
-            Ok(Verdict::No)
+            Ok(ExitStatus::No)
         }
     }
 }

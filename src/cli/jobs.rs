@@ -7,7 +7,7 @@ use super::paging::with_query;
 use super::submission::{Awaited, poll};
 use super::terminal::Consent;
 use super::{
-    Failure, ServiceArgs, Verdict, duration, print_line, print_note, print_warning, printable,
+    ExitStatus, Failure, ServiceArgs, duration, print_line, print_note, print_warning, printable,
 };
 use anyhow::Context as _;
 use serde_json::json;
@@ -91,7 +91,7 @@ pub(super) struct ChangeArgs {
     pub(super) service: ServiceArgs,
 }
 
-pub(super) fn count(args: &CountArgs) -> Result<Verdict, Failure> {
+pub(super) fn count(args: &CountArgs) -> Result<ExitStatus, Failure> {
     let awaited = Awaited {
         activity: "waiting for the tasks",
         path: args.job.path("count", &[]),
@@ -114,10 +114,10 @@ pub(super) fn count(args: &CountArgs) -> Result<Verdict, Failure> {
         );
     }
     Ok(match args.wait {
-        None => Verdict::Done,
-        Some(_) if counts.status != "finished" => Verdict::NoAnswer,
-        Some(_) if counts.success && counts.completed == counts.total => Verdict::Done,
-        Some(_) => Verdict::No,
+        None => ExitStatus::Done,
+        Some(_) if counts.status != "finished" => ExitStatus::NoAnswer,
+        Some(_) if counts.success && counts.completed == counts.total => ExitStatus::Done,
+        Some(_) => ExitStatus::No,
     })
 }
 
@@ -134,7 +134,7 @@ fn describe(counts: JobCountsResponse) -> String {
     rows.map(|(name, count)| format!("{name:12} {count}")).join("\n")
 }
 
-pub(super) fn results(args: &ResultsArgs) -> Result<Verdict, Failure> {
+pub(super) fn results(args: &ResultsArgs) -> Result<ExitStatus, Failure> {
     let program = args.format.unwrap_or(Program::Snarkjs);
     let is_exported = args.format.is_some() || args.to.is_some();
     let format = is_exported.then(|| program.format_and_files().0);
@@ -178,7 +178,7 @@ pub(super) fn results(args: &ResultsArgs) -> Result<Verdict, Failure> {
     if has_failure {
         print_note("a task of this job has failed or was cancelled");
     }
-    Ok(if has_failure { Verdict::No } else { Verdict::Done })
+    Ok(if has_failure { ExitStatus::No } else { ExitStatus::Done })
 }
 
 fn write_proof(program: Program, folder: &Path, task: TaskDocument) -> anyhow::Result<()> {
@@ -196,21 +196,21 @@ struct Change {
     skipped: &'static str,
 }
 
-pub(super) fn cancel(args: &ChangeArgs) -> Result<Verdict, Failure> {
+pub(super) fn cancel(args: &ChangeArgs) -> Result<ExitStatus, Failure> {
     let question = "Cancel the open tasks";
     change(args, &Change { action: "cancel", question, done: "cancelled", skipped: "had ended" })
 }
 
-pub(super) fn delete(args: &ChangeArgs) -> Result<Verdict, Failure> {
+pub(super) fn delete(args: &ChangeArgs) -> Result<ExitStatus, Failure> {
     let question = "Delete the finished tasks";
     change(args, &Change { action: "delete", question, done: "deleted", skipped: "still open" })
 }
 
-fn change(args: &ChangeArgs, change: &Change) -> Result<Verdict, Failure> {
+fn change(args: &ChangeArgs, change: &Change) -> Result<ExitStatus, Failure> {
     let labels = args.job.meta.iter().map(|(name, value)| format!("{name}={value}"));
     let labels = labels.collect::<Vec<_>>().join(" and ");
     if !args.consent.is_given(|| format!("{} with {labels}?", change.question))? {
-        return Ok(Verdict::No);
+        return Ok(ExitStatus::No);
     }
     let waiting = Waiting::new("changing the tasks");
     let mut all = JobChangeResponse { success: true, ..JobChangeResponse::default() };
@@ -234,5 +234,5 @@ fn change(args: &ChangeArgs, change: &Change) -> Result<Verdict, Failure> {
     let skipped = (all.skipped > 0).then(|| format!(", {} {}", all.skipped, change.skipped));
     let text = format!("{} {}{}", all.affected, change.done, skipped.unwrap_or_default());
     args.service.printer().print(&json!(all), |_| text)?;
-    Ok(Verdict::Done)
+    Ok(ExitStatus::Done)
 }

@@ -5,7 +5,7 @@ use super::leader::MemberService;
 use super::output::{cell, table_of};
 use super::tenant_settings::{SettingsArgs, describe_settings};
 use super::terminal::Consent;
-use super::{Failure, Verdict, duration, printable};
+use super::{ExitStatus, Failure, duration, printable};
 use hyper::Method;
 use serde_json::{Map, Value, json};
 use std::str::FromStr;
@@ -170,7 +170,7 @@ fn size_limit(text: &str) -> Result<Limit, &'static str> {
 const KEYS: &str = "/api/v1/keys";
 const TENANTS: &str = "/api/v1/tenants";
 
-pub(super) fn run(args: &KeysArgs) -> Result<Verdict, Failure> {
+pub(super) fn run(args: &KeysArgs) -> Result<ExitStatus, Failure> {
     match &args.command {
         KeysCommand::Create(args) => {
             let body = NewKeyRequest {
@@ -191,7 +191,8 @@ pub(super) fn run(args: &KeysArgs) -> Result<Verdict, Failure> {
             args.service.printer().show_with_ages(&response, |list: KeyListResponse| {
                 let header = ["ID", "NAME", "TENANT", "ROLE", "STATUS", "EXPIRES", "LAST USED"];
                 table_of(header, list.keys, |key| {
-                    let (expires, used) = (cell(&key.expires_at), cell(&key.last_used_at));
+                    let expires = cell(&key.expires_at);
+                    let used = cell(&key.last_used_at);
                     let role = key.circuit.map_or(key.role, |circuit| format!("only:{circuit}"));
                     [key.id, key.name, key.tenant, role, key.status, expires, used]
                 })
@@ -206,17 +207,17 @@ pub(super) fn run(args: &KeysArgs) -> Result<Verdict, Failure> {
         KeysCommand::Revoke(args) => {
             let question = || format!("Revoke the key {}? Its users are refused at once.", args.id);
             if !args.consent.is_given(question)? {
-                return Ok(Verdict::No);
+                return Ok(ExitStatus::No);
             }
             let path = format!("{KEYS}/{}", percent_encode(&args.id));
             let response = args.service.change(|client| client.delete(&path))?;
             args.service.printer().print(&response, |_| format!("{} revoked", args.id))?;
         }
     }
-    Ok(Verdict::Done)
+    Ok(ExitStatus::Done)
 }
 
-pub(super) fn run_tenant(args: &TenantArgs) -> Result<Verdict, Failure> {
+pub(super) fn run_tenant(args: &TenantArgs) -> Result<ExitStatus, Failure> {
     match &args.command {
         TenantCommand::Add(args) => {
             let mut body = tenant_body(args, None);
@@ -237,29 +238,34 @@ pub(super) fn run_tenant(args: &TenantArgs) -> Result<Verdict, Failure> {
         TenantCommand::List(TenantListArgs { deleted: true, service }) => {
             let response = service.client()?.get(TENANTS, Duration::ZERO)?;
             service.printer().show_with_ages(&response, |list: TenantListResponse| {
-                table_of(["TENANT", "NUMBER", "DELETED", "CLEARED"], list.deleted, |it| {
-                    [it.tenant, it.number.to_string(), it.deleted_at, it.cleared.to_string()]
+                table_of(["TENANT", "NUMBER", "DELETED", "CLEARED"], list.deleted, |tenant| {
+                    [
+                        tenant.tenant,
+                        tenant.number.to_string(),
+                        tenant.deleted_at,
+                        tenant.cleared.to_string(),
+                    ]
                 })
             })?;
         }
         TenantCommand::Delete(args) => return delete_tenant(args),
     }
-    Ok(Verdict::Done)
+    Ok(ExitStatus::Done)
 }
 
-fn delete_tenant(args: &DeleteArgs) -> Result<Verdict, Failure> {
+fn delete_tenant(args: &DeleteArgs) -> Result<ExitStatus, Failure> {
     let DeleteArgs { name, cancel_tasks, consent, service } = args;
     let question =
         || format!("Delete the tenant {name} for good, with its API keys, circuits and proofs?");
     if !consent.is_given(question)? {
-        return Ok(Verdict::No);
+        return Ok(ExitStatus::No);
     }
     let path = format!("{TENANTS}/{}?cancel_tasks={cancel_tasks}", percent_encode(name));
     let response = service.change(|client| client.delete(&path))?;
     service.printer().show(&response, |DeletedTenantDocument { tenant, number, .. }| {
         format!("{} deleted; its number {number} is not used again", printable(&tenant))
     })?;
-    Ok(Verdict::Done)
+    Ok(ExitStatus::Done)
 }
 
 /// The number comes last, so that scripts find the other columns in their places.

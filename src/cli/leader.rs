@@ -2,10 +2,10 @@
 //! follow it to the leader.
 
 use super::client::{CallError, Client, EXCHANGE_TIMEOUT, decode, percent_encode, url_of};
-use super::context::{Access, COORDINATOR, Place};
+use super::context::{Access, COORDINATOR, Endpoint};
 use super::examination::{cluster_id, require_response};
 use super::output::cell;
-use super::{Failure, Format, Printer, Verdict, print_note, print_warning, printable};
+use super::{ExitStatus, Failure, Format, Printer, print_note, print_warning, printable};
 use serde::Serialize;
 use serde_json::{Value, json};
 use std::time::{Duration, Instant};
@@ -44,8 +44,8 @@ impl MemberService {
         self.access.client(COORDINATOR)
     }
 
-    pub(super) fn place(&self) -> Result<Place, Failure> {
-        self.access.place(COORDINATOR)
+    pub(super) fn endpoint(&self) -> Result<Endpoint, Failure> {
+        self.access.endpoint(COORDINATOR)
     }
 
     /// Sends a change. If the coordinator does not lead, follows it to the leader.
@@ -62,14 +62,14 @@ impl MemberService {
         &self,
         send: impl Fn(Client) -> Result<T, CallError>,
     ) -> Result<T, Failure> {
-        let place = self.access.place(COORDINATOR)?;
+        let endpoint = self.access.endpoint(COORDINATOR)?;
         follow_leader(
-            &place.server,
-            |server| Ok(send(place.client(server)?)),
+            &endpoint.server,
+            |server| Ok(send(endpoint.client(server)?)),
             |server| {
                 let cluster: ClusterResponse =
-                    place.client(server)?.read(PAGE, EXCHANGE_TIMEOUT)?;
-                checked_leader(&place, server, cluster.leader_address())
+                    endpoint.client(server)?.read(PAGE, EXCHANGE_TIMEOUT)?;
+                checked_leader(&endpoint, server, cluster.leader_address())
             },
             ASK_AGAIN_AFTER,
         )
@@ -98,11 +98,13 @@ pub(super) fn change(
     service: &MemberService,
     action: &str,
     body: &ChangeRequest,
-) -> Result<Verdict, Failure> {
+) -> Result<ExitStatus, Failure> {
     let response = service.change_cluster(action, body)?;
     let changed = cell(&body.member);
-    service.printer().show(&response, |it: ChangeResponse| with_name(&it.message, &changed))?;
-    Ok(Verdict::Done)
+    service
+        .printer()
+        .show(&response, |reply: ChangeResponse| with_name(&reply.message, &changed))?;
+    Ok(ExitStatus::Done)
 }
 
 pub(super) fn change_of(member: &str) -> ChangeRequest {
@@ -110,12 +112,13 @@ pub(super) fn change_of(member: &str) -> ChangeRequest {
 }
 
 /// Transfers leadership, and says which member leads now.
-pub(super) fn transfer(service: &MemberService, to: Option<&str>) -> Result<Verdict, Failure> {
+pub(super) fn transfer(service: &MemberService, to: Option<&str>) -> Result<ExitStatus, Failure> {
     let body = ChangeRequest { to: to.map(str::to_owned), ..ChangeRequest::default() };
     let mut response = service.change_cluster("transfer-leader", &body)?;
     let ChangeResponse { member: id, mut message, .. } = decode(&response)?;
     let client = service.client()?;
-    let (began, mut has_leader) = (Instant::now(), false);
+    let began = Instant::now();
+    let mut has_leader = false;
     while began.elapsed() < RESPONSE_LIMIT {
         let cluster: ClusterResponse = client.read(PAGE, RESPONSE_LIMIT).unwrap_or_default();
         has_leader = cluster.leader.is_some();
@@ -132,7 +135,7 @@ pub(super) fn transfer(service: &MemberService, to: Option<&str>) -> Result<Verd
         return Err(client.lost(&"the leadership was transferred, but no leader answers").into());
     }
     service.printer().print(&response, |_| printable(&message))?;
-    Ok(Verdict::Done)
+    Ok(ExitStatus::Done)
 }
 
 /// The member with this number, if it leads.
@@ -168,11 +171,11 @@ fn coordinator_behind(health: GatewayHealth) -> Option<String> {
 /// Sends a change that gateways forward. A coordinator is followed to the leader. A gateway is not,
 /// because its clients may not reach the coordinators.
 pub(super) fn at_leader_or_gateway<T>(
-    place: &Place,
+    endpoint: &Endpoint,
     mut send: impl FnMut(&Client) -> Result<T, Failure>,
 ) -> Result<T, Failure> {
     let ask = |server: &str| {
-        let client = place.client(server)?;
+        let client = endpoint.client(server)?;
         match send(&client) {
             Err(Failure::Call(error))
                 if error.has_code("no_leader") && coordinators_health(&client).is_some() =>
@@ -182,27 +185,30 @@ pub(super) fn at_leader_or_gateway<T>(
             result => result.map(Ok),
         }
     };
-    let leader_by =
-        |server: &str| checked_leader(place, server, leader_of_follower(&place.client(server)?));
-    follow_leader(&place.server, ask, leader_by, ASK_AGAIN_AFTER)
+    let leader_by = |server: &str| {
+        checked_leader(endpoint, server, leader_of_follower(&endpoint.client(server)?))
+    };
+    follow_leader(&endpoint.server, ask, leader_by, ASK_AGAIN_AFTER)
 }
 
 /// Behind a tunnel or a proxy, the address that `server` names may belong to another service. So it
 /// gets no credentials and no inputs before it has responded as a member of the same cluster.
 /// Returns its URL.
 fn checked_leader(
-    place: &Place,
+    endpoint: &Endpoint,
     server: &str,
     leader: Option<String>,
 ) -> Result<Option<String>, Failure> {
-    let Some(leader) = leader.map(|address| place.url_of_member(&address)) else { return Ok(None) };
-    let named = place.client_without_credentials(&leader)?;
+    let Some(leader) = leader.map(|address| endpoint.url_of_member(&address)) else {
+        return Ok(None);
+    };
+    let named = endpoint.client_without_credentials(&leader)?;
     let cluster_of = |node: &Client| match cluster_id(&require_response(node)?) {
         // A proxy may not pass `/health` on, and two missing ids must not count as equal.
-        None => node.read::<ClusterResponse>(PAGE, RESPONSE_LIMIT).map(|it| it.cluster_id),
+        None => node.read::<ClusterResponse>(PAGE, RESPONSE_LIMIT).map(|page| page.cluster_id),
         id => Ok(id),
     };
-    if cluster_of(&named)? != cluster_of(&place.client(server)?)? {
+    if cluster_of(&named)? != cluster_of(&endpoint.client(server)?)? {
         let reason = format!("{server} names it as the leader, but it is not of that cluster");
         return Err(named.unexpected(reason).into());
     }
@@ -212,10 +218,10 @@ fn checked_leader(
 /// Asks for a backup. Where members have lost their log, only the one that has applied the most can
 /// give it, so a refusal is followed to that member.
 pub(super) fn at_newest_member<T>(
-    place: &Place,
+    endpoint: &Endpoint,
     ask: impl Fn(&Client) -> Result<T, CallError>,
 ) -> Result<(T, Client), Failure> {
-    let client = place.client(&place.server)?;
+    let client = endpoint.client(&endpoint.server)?;
     let response = ask(&client);
     let is_concerned = response.as_ref().err().is_none_or(|error| error.has_code("no_leader"));
     let members = is_concerned.then(|| members_after_lost_log(&client)).flatten();
@@ -229,10 +235,12 @@ pub(super) fn at_newest_member<T>(
         Err(error) => naming_coordinator(error, &client),
     };
     let newest = running.into_iter().max_by_key(|one| one.applied_index);
-    let newest = newest.and_then(|one| one.http_address.clone()).filter(|it| is_usable_address(it));
-    let newest = checked_leader(place, &place.server, newest)?.ok_or(error)?;
+    let newest = newest
+        .and_then(|one| one.http_address.clone())
+        .filter(|address| is_usable_address(address));
+    let newest = checked_leader(endpoint, &endpoint.server, newest)?.ok_or(error)?;
     print_note(&format!("the backup comes from {newest}, which has newer entries"));
-    let client = place.client(&newest)?;
+    let client = endpoint.client(&newest)?;
     Ok((ask(&client)?, client))
 }
 
@@ -247,7 +255,7 @@ fn members_after_lost_log(client: &Client) -> Option<Vec<MemberDocument>> {
 /// `None` for a gateway, for the leader itself, and during an election.
 pub(super) fn leader_of_follower(client: &Client) -> Option<String> {
     coordinators_health(client)
-        .filter(|health| health.raft.as_ref().is_none_or(|it| !it.is_leader))?;
+        .filter(|health| health.raft.as_ref().is_none_or(|raft| !raft.is_leader))?;
     client.read::<ClusterResponse>(PAGE, RESPONSE_LIMIT).ok()?.leader_address()
 }
 
@@ -377,7 +385,8 @@ mod tests {
         let one = |id: u64, state: &str| json!({"id": id, "state": state});
         let cluster =
             |states: [&str; 2]| json!({"members": [one(1, states[0]), one(2, states[1])]});
-        let leader = |page: Value| leading(&decode(&page).unwrap(), Some(2)).map(|it| it.id);
+        let leader =
+            |page: Value| leading(&decode(&page).unwrap(), Some(2)).map(|member| member.id);
         assert_eq!(leader(cluster(["Leader", "Follower"])), None);
         assert_eq!(leader(cluster(["Follower", "Leader"])), Some(2));
         assert_eq!(leader(json!({})), None);

@@ -16,7 +16,8 @@ const DECIMAL_DIGITS_MAX: usize = 78;
 
 /// Reads a JSON array of leaves, or one leaf per line.
 pub(super) fn read_leaves(file: &Path) -> anyhow::Result<Vec<Bytes32>> {
-    let (text, name) = (read_text(file, FILE_BYTES_MAX)?, file.display());
+    let text = read_text(file, FILE_BYTES_MAX)?;
+    let name = file.display();
     if text.trim_start().starts_with('[') {
         // As raw text, a number keeps all its digits.
         let items: Vec<&RawValue> =

@@ -92,7 +92,7 @@ use zkpnet_base::client::Cause;
 use zkpnet_offline::print::{
     as_text, error_label, in_words, print_error, print_line, print_warning,
 };
-use zkpnet_offline::{self as offline, Verdict};
+use zkpnet_offline::{self as offline, ExitStatus};
 
 /// Environment variable with the service's address, for the client commands.
 pub const SERVER_VARIABLE: &str = "ZKPNET_SERVER";
@@ -290,7 +290,7 @@ pub fn run(command: ClientCommand) -> ExitCode {
 }
 
 /// Prints a failure, and turns the result of a command into an exit code.
-fn exit_code(result: Result<Verdict, Failure>) -> ExitCode {
+fn exit_code(result: Result<ExitStatus, Failure>) -> ExitCode {
     ExitCode::from(match result {
         Ok(verdict) => verdict as u8,
         // The reader of the output has closed it, as `| head` does. This is not an error.
@@ -315,7 +315,8 @@ pub fn fail(error: &anyhow::Error, wants_a_person: bool) -> ExitCode {
 
 /// The line that [`fail`] prints, and its exit code.
 pub fn describe_failure(error: &anyhow::Error, wants_a_person: bool) -> (String, ExitCode) {
-    let (label, text) = (error_label(), as_text(&in_words(error)));
+    let label = error_label();
+    let text = as_text(&in_words(error));
     (format!("{label} {text}\n"), ExitCode::from(if wants_a_person { 2 } else { 1 }))
 }
 
@@ -359,7 +360,7 @@ impl ServiceArgs {
 
     /// Sends a change. If the address is a follower's, follows it to the leader.
     fn at_leader<T>(&self, send: impl FnMut(&Client) -> Result<T, Failure>) -> Result<T, Failure> {
-        leader::at_leader_or_gateway(&self.access.place(context::GATEWAY)?, send)
+        leader::at_leader_or_gateway(&self.access.endpoint(context::GATEWAY)?, send)
     }
 
     fn post(&self, path: &str, body: &impl serde::Serialize) -> Result<serde_json::Value, Failure> {

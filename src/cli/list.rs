@@ -4,7 +4,7 @@ use super::client::decode;
 use super::output::{cell, table_of};
 use super::paging::{Paging, Selection};
 use super::terminal::length_between;
-use super::{Failure, ServiceArgs, Verdict};
+use super::{ExitStatus, Failure, ServiceArgs};
 use zkpnet_api::TaskListResponse;
 
 /// Arguments of `zkpnet task list`.
@@ -40,13 +40,13 @@ pub(super) fn label(text: &str) -> Result<(String, String), String> {
     Ok((name.to_owned(), value.to_owned()))
 }
 
-pub(super) fn run(args: &ListArgs) -> Result<Verdict, Failure> {
+pub(super) fn run(args: &ListArgs) -> Result<ExitStatus, Failure> {
     let selection = args.selection();
     let response = selection.read()?;
     let list: TaskListResponse = decode(&response)?;
     let advice = selection.advice(list.next_cursor.as_deref());
     args.service.printer().show_with_ages(&response, |shown| describe(list, shown) + &advice)?;
-    Ok(Verdict::Done)
+    Ok(ExitStatus::Done)
 }
 
 impl ListArgs {
@@ -72,13 +72,21 @@ impl ListArgs {
 /// `shown` is the same answer, on a terminal with ages in place of times.
 fn describe(list: TaskListResponse, shown: TaskListResponse) -> String {
     let header = ["TASK", "STATUS", "CIRCUIT", "CREATED", "TOOK", "WORKER", "SUMMARY"];
-    table_of(header, list.tasks.into_iter().zip(shown.tasks), |(it, shown)| {
-        let ended = cell(&it.completed_at);
+    table_of(header, list.tasks.into_iter().zip(shown.tasks), |(task, shown)| {
+        let ended = cell(&task.completed_at);
         // Only a task's submitter and admins get its times more exactly than to the minute.
-        let is_rounded = [&it.created_at, &ended].iter().all(|time| time.ends_with(":00.000Z"));
-        let took = length_between(&it.created_at, &ended).filter(|_| !is_rounded);
-        let [took, worker] = [took, it.worker_id].map(|text| text.unwrap_or("-".to_owned()));
-        [it.task_id, it.status.0, it.circuit, shown.created_at, took, worker, cell(&it.summary)]
+        let is_rounded = [&task.created_at, &ended].iter().all(|time| time.ends_with(":00.000Z"));
+        let took = length_between(&task.created_at, &ended).filter(|_| !is_rounded);
+        let [took, worker] = [took, task.worker_id].map(|text| text.unwrap_or("-".to_owned()));
+        [
+            task.task_id,
+            task.status.0,
+            task.circuit,
+            shown.created_at,
+            took,
+            worker,
+            cell(&task.summary),
+        ]
     })
 }
 
@@ -117,7 +125,8 @@ mod tests {
 
     #[test]
     fn a_row_says_how_long_the_task_took_and_which_worker_had_it() {
-        let (created, ended) = ("2026-12-17T08:00:00Z", "2026-12-17T08:00:01.5Z");
+        let created = "2026-12-17T08:00:00Z";
+        let ended = "2026-12-17T08:00:01.5Z";
         let proved = json!({"task_id": "a", "status": "completed", "circuit": "c", "summary": "s",
                             "created_at": created, "completed_at": ended, "worker_id": "w-1"});
         let open =

@@ -1,7 +1,7 @@
 //! `zkpnet man`: man pages from the help texts.
 
 use super::tree::built;
-use super::{Failure, Verdict, print_line};
+use super::{ExitStatus, Failure, print_line};
 use anyhow::{Context as _, anyhow};
 use clap_mangen::Man;
 use clap_mangen::roff::{Roff, roman};
@@ -21,11 +21,11 @@ pub struct ManArgs {
     out: Option<PathBuf>,
 }
 
-pub(super) fn man(args: &ManArgs) -> Result<Verdict, Failure> {
+pub(super) fn man(args: &ManArgs) -> Result<ExitStatus, Failure> {
     let root = built();
     if let Some(folder) = &args.out {
         write_pages(&root, folder).map_err(Failure::Usage)?;
-        return Ok(Verdict::Done);
+        return Ok(ExitStatus::Done);
     }
     let command = match &args.command {
         Some(name) => root
@@ -34,7 +34,7 @@ pub(super) fn man(args: &ManArgs) -> Result<Verdict, Failure> {
         None => &root,
     };
     print_line(page(command).map_err(|error| Failure::Usage(error.into()))?.trim_end())?;
-    Ok(Verdict::Done)
+    Ok(ExitStatus::Done)
 }
 
 fn write_pages(root: &clap::Command, folder: &Path) -> anyhow::Result<()> {
@@ -63,9 +63,9 @@ fn page_name(command: &clap::Command) -> String {
 /// describe theirs.
 fn page(command: &clap::Command) -> io::Result<String> {
     // `help` has no page that the list of commands could refer to.
-    let listed = command.clone().mut_subcommands(|it| {
-        let is_hidden = it.is_hide_set() || it.get_name() == "help";
-        it.hide(is_hidden)
+    let listed = command.clone().mut_subcommands(|subcommand| {
+        let is_hidden = subcommand.is_hide_set() || subcommand.get_name() == "help";
+        subcommand.hide(is_hidden)
     });
     let man = Man::new(listed)
         .title(page_name(command).to_uppercase())

@@ -1,7 +1,7 @@
 //! `zkpnet merkle`: makes leaves and computes roots on this machine, so that no secret leaves it.
 
 use super::leaves::read_leaves;
-use super::{Failure, Format, Printer, Verdict};
+use super::{ExitStatus, Failure, Format, Printer};
 use blstrs::Scalar;
 use ff::Field as _;
 use getrandom::SysRng;
@@ -47,39 +47,39 @@ struct RootArgs {
     output: Format,
 }
 
-pub(super) fn run(args: &MerkleArgs) -> Result<Verdict, Failure> {
+pub(super) fn run(args: &MerkleArgs) -> Result<ExitStatus, Failure> {
     match &args.command {
         MerkleCommand::Root(args) => root(args),
         MerkleCommand::Member(args) => member(args),
     }
 }
 
-fn member(args: &MemberArgs) -> Result<Verdict, Failure> {
+fn member(args: &MemberArgs) -> Result<ExitStatus, Failure> {
     let secret = Scalar::random(&mut UnwrapErr(SysRng));
     let [secret, leaf] = [secret, commitment(secret)].map(|value| Bytes32::from_scalar(&value));
     Printer::new(args.output).print(&json!({"secret": secret, "leaf": leaf}), |_| {
         format!("secret  {secret}\nleaf    {leaf}")
     })?;
-    Ok(Verdict::Done)
+    Ok(ExitStatus::Done)
 }
 
-fn root(RootArgs { file, index, output }: &RootArgs) -> Result<Verdict, Failure> {
+fn root(RootArgs { file, index, output }: &RootArgs) -> Result<ExitStatus, Failure> {
     let leaves = read_leaves(file).map_err(Failure::Usage)?;
     let usage = |error| Failure::Usage(anyhow::Error::new(error));
     let printer = Printer::new(*output);
     let Some(index) = *index else {
         let tree = MerkleTree::new(&leaves).map_err(usage)?;
-        let answer = json!({"root": tree.root(), "depth": tree.depth()});
-        printer.print(&answer, |_| tree.root().to_string())?;
-        return Ok(Verdict::Done);
+        let response = json!({"root": tree.root(), "depth": tree.depth()});
+        printer.print(&response, |_| tree.root().to_string())?;
+        return Ok(ExitStatus::Done);
     };
     let (witness, root) = MerkleWitness::open_with_root(&leaves, index).map_err(usage)?;
     let MerkleWitness { leaf, index, path } = &witness;
     // The API refuses other fields, so there is no depth. It is the length of the path.
-    let answer = json!({"leaf": leaf, "leaf_index": index, "path": path, "root": root});
-    printer.print(&answer, |_| {
+    let response = json!({"leaf": leaf, "leaf_index": index, "path": path, "root": root});
+    printer.print(&response, |_| {
         let siblings: String = path.iter().map(|sibling| format!("\n  {sibling}")).collect();
         format!("root {root}\ndepth {}\nleaf {leaf}\npath{siblings}", path.len())
     })?;
-    Ok(Verdict::Done)
+    Ok(ExitStatus::Done)
 }

@@ -95,7 +95,7 @@ pub(super) fn table_of<T, const N: usize>(
     items: impl IntoIterator<Item = T>,
     row: impl Fn(T) -> [String; N],
 ) -> String {
-    let rows = items.into_iter().map(|item| row(item).iter().map(|it| printable(it)).collect());
+    let rows = items.into_iter().map(|item| row(item).iter().map(|text| printable(text)).collect());
     table(&header, &rows.collect::<Vec<_>>())
 }
 

@@ -43,7 +43,8 @@ impl OwnNode {
             let mut request = LoadRequest::from_process_env(role, Some(file.to_owned()), vec![]);
             // The variable of a setting has two underscores. The others are for commands.
             request.env.retain(|name, _| {
-                name.to_str().is_some_and(|it| !it.starts_with("ZKPNET_") || it.contains("__"))
+                name.to_str()
+                    .is_some_and(|name| !name.starts_with("ZKPNET_") || name.contains("__"))
             });
             load(&request).map(|loaded| Self { role, config: loaded.config })
         };
@@ -88,9 +89,11 @@ impl OwnNode {
                 http.port
             ),
             [only] => only,
-            [first, ..] => {
-                addresses.iter().take(LOOKUPS_MAX).find(|it| self.listens_at(it)).unwrap_or(first)
-            }
+            [first, ..] => addresses
+                .iter()
+                .take(LOOKUPS_MAX)
+                .find(|address| self.listens_at(address))
+                .unwrap_or(first),
         };
         Ok(format!("https://{own}"))
     }
@@ -238,7 +241,8 @@ mod tests {
     fn the_address_is_one_that_the_certificate_names() {
         let at = |address| [("HTTP__ADVERTISE_ADDRESS", address)];
         // 192.0.2.0/24 and 2001:db8::/32 are for documents, so no machine has these addresses.
-        let (shared, here) = (["192.0.2.1", "192.0.2.2"], ["192.0.2.1", "127.0.0.1"]);
+        let shared = ["192.0.2.1", "192.0.2.2"];
+        let here = ["192.0.2.1", "127.0.0.1"];
         for (role, settings, hosts, expected) in [
             (Role::Coordinator, &at("192.0.2.2:443")[..], &shared[..], "https://192.0.2.2:443"),
             (Role::Coordinator, &at("c.zkp.test:8090"), &["*.zkp.test"], "https://c.zkp.test:8090"),

@@ -6,7 +6,7 @@
 //! So names come from the key only, and each value is printed in one spelling.
 
 use super::signals::{self, decimal};
-use super::{Failure, Format, Printer, Verdict, in_words, member, printable};
+use super::{ExitStatus, Failure, Format, Printer, in_words, member, printable};
 use anyhow::{Context, anyhow, bail, ensure};
 use serde_json::{Map, Value, json};
 use std::path::PathBuf;
@@ -58,7 +58,7 @@ struct VerifyArgs {
     output: Format,
 }
 
-pub(super) fn run(args: &ProofArgs) -> Result<Verdict, Failure> {
+pub(super) fn run(args: &ProofArgs) -> Result<ExitStatus, Failure> {
     let args = match &args.command {
         ProofCommand::Verify(args) => args,
         ProofCommand::Export(args) => return super::export::export_proof(args),
@@ -67,10 +67,10 @@ pub(super) fn run(args: &ProofArgs) -> Result<Verdict, Failure> {
     let printed = Printer::new(args.output).print(&finding.to_json(), |_| finding.to_text());
     // A closed output ends with 0, which must not stand for an invalid proof.
     if finding.refusal.is_some() {
-        return Ok(Verdict::No);
+        return Ok(ExitStatus::No);
     }
     printed?;
-    Ok(Verdict::Done)
+    Ok(ExitStatus::Done)
 }
 
 fn verify(args: &VerifyArgs) -> anyhow::Result<Finding> {
@@ -115,7 +115,8 @@ impl Key {
             let verifier = test_keys.verifying_key(key)?.into_verifier();
             return Ok(Self { verifier, independent: None, about: None });
         };
-        let (circuit, encoding) = (member(file, "circuit"), member(file, "encoding"));
+        let circuit = member(file, "circuit");
+        let encoding = member(file, "encoding");
         ensure!(!circuit.is_empty(), "the key file has no `circuit`");
         let bytes = hex::decode(digits.trim())
             .map_err(|_| anyhow!("`verifying_key` is not hexadecimal"))?;
@@ -138,7 +139,8 @@ impl Key {
         let holds = if let Some(key) = &self.independent {
             verify_independently(key, &hex::encode(proof).parse::<ProofBytes>()?, inputs)?
         } else {
-            let signals: Vec<[u8; 32]> = inputs.iter().map(|it| reversed(*it.as_bytes())).collect();
+            let signals: Vec<[u8; 32]> =
+                inputs.iter().map(|input| reversed(*input.as_bytes())).collect();
             self.verifier.verify(&Proof::from_bytes(self.verifier.curve(), proof)?, &signals)?
         };
         ensure!(holds, zkpnet_prover::VerifyError::DoesNotHold);
@@ -224,12 +226,12 @@ impl Finding {
         if let Some(reason) = &self.refusal {
             return format!("not valid: {reason}");
         }
-        let named = self.signals.iter().enumerate().map(|(place, signal)| {
-            let name = self.names().and_then(|names| names.get(place).cloned());
+        let named = self.signals.iter().enumerate().map(|(position, signal)| {
+            let name = self.names().and_then(|names| names.get(position).cloned());
             // Hashes are published in hexadecimal, as by `merkle root`.
             let is_hash = signal.halves().0 != 0;
             let hexadecimal = if is_hash { format!(" ({signal})") } else { String::new() };
-            (name.unwrap_or_else(|| format!("signal_{place}")), decimal(signal) + &hexadecimal)
+            (name.unwrap_or_else(|| format!("signal_{position}")), decimal(signal) + &hexadecimal)
         });
         let circuit = self.about.as_ref().map_or("the proof", |about| about.circuit.as_str());
         let mut lines = vec![format!("valid: {} states", printable(circuit))];
@@ -303,17 +305,20 @@ const PROOFS_DIFFER: &str = "the task's `snarkjs.proof` is not its `proof`";
 const SIGNALS_DIFFER: &str = "the task's `snarkjs.publicSignals` are not its `public_inputs`";
 
 fn parse_inputs<'a>(texts: impl IntoIterator<Item = &'a Value>) -> anyhow::Result<Vec<Bytes32>> {
-    let parsed = texts.into_iter().enumerate().map(|(place, text)| {
-        let text = text.as_str().ok_or_else(|| anyhow!("public input {place} is not a string"))?;
+    let parsed = texts.into_iter().enumerate().map(|(position, text)| {
+        let text =
+            text.as_str().ok_or_else(|| anyhow!("public input {position} is not a string"))?;
         let value = text.parse::<Bytes32>().ok().filter(|value| value.to_string() == text);
-        value.with_context(|| format!("public input {place} must be 0x and 64 lower-case digits"))
+        value
+            .with_context(|| format!("public input {position} must be 0x and 64 lower-case digits"))
     });
     parsed.collect()
 }
 
 /// A task's public inputs in the order of `names`. The error says why they are invalid.
 fn by_names(named: &Map<String, Value>, names: &[String]) -> anyhow::Result<Vec<Bytes32>> {
-    let (expected, got) = (names.len(), named.len());
+    let expected = names.len();
+    let got = named.len();
     ensure!(expected == got, "expected {expected} public inputs, got {got}");
     let found: Option<Vec<&Value>> = names.iter().map(|name| named.get(name)).collect();
     parse_inputs(found.ok_or_else(|| anyhow!("the public inputs are not {}", names.join(", ")))?)

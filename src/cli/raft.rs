@@ -1,7 +1,7 @@
 //! `zkpnet raft inspect`: shows the contents of a stopped node's files. It only reads files and
 //! uses no network.
 
-use super::{Failure, Format, Printer, Verdict, member, printable, table};
+use super::{ExitStatus, Failure, Format, Printer, member, printable, table};
 use serde_json::{Value, json};
 use std::path::PathBuf;
 use zkpnet_ledger::{LogPosition, TaskStatus};
@@ -31,13 +31,13 @@ struct InspectArgs {
     output: Format,
 }
 
-pub(super) fn run(args: &RaftArgs) -> Result<Verdict, Failure> {
+pub(super) fn run(args: &RaftArgs) -> Result<ExitStatus, Failure> {
     let RaftCommand::Inspect(args) = &args.command;
     let found = inspect(&args.directory).map_err(|error| Failure::Usage(error.into()))?;
     let is_sound = found.snapshots.iter().all(|snapshot| snapshot.content.is_ok());
     Printer::new(args.output).print(&answer(&found), text)?;
     // A node can start with a damaged snapshot, but an operator should look at it.
-    Ok(if is_sound { Verdict::Done } else { Verdict::No })
+    Ok(if is_sound { ExitStatus::Done } else { ExitStatus::No })
 }
 
 fn answer(found: &Inspection) -> Value {
@@ -57,7 +57,7 @@ fn answer(found: &Inspection) -> Value {
                 "id": found.id.0,
                 "name": found.name,
                 "address": found.address,
-                "voter": found.standing == MemberRole::Voter,
+                "voter": found.role == MemberRole::Voter,
                 "store": found.store.map(|store| store.to_string()),
             })
         })
@@ -95,15 +95,15 @@ fn answer(found: &Inspection) -> Value {
     })
 }
 
-fn text(answer: &Value) -> String {
-    let position = |name: &str| match answer.get(name) {
+fn text(response: &Value) -> String {
+    let position = |name: &str| match response.get(name) {
         Some(at) if at.is_object() => {
             format!("{} (term {})", member(at, "index"), member(at, "term"))
         }
         _ => "none".to_owned(),
     };
     let plain = |name: &str| {
-        let value = member(answer, name);
+        let value = member(response, name);
         if value.is_empty() { "none".to_owned() } else { value }
     };
     let mut rows: Vec<Vec<String>> = ["node", "store", "cluster", "term", "voted_for"]
@@ -120,9 +120,10 @@ fn text(answer: &Value) -> String {
             .iter()
             .map(|name| vec![name.replace('_', " "), plain(name)]),
     );
-    let tasks = answer.get("tasks").and_then(Value::as_object).into_iter().flatten();
+    let tasks = response.get("tasks").and_then(Value::as_object).into_iter().flatten();
     rows.extend(tasks.map(|(status, count)| vec![format!("tasks {status}"), count.to_string()]));
-    let list = |name: &str| answer.get(name).and_then(Value::as_array).cloned().unwrap_or_default();
+    let list =
+        |name: &str| response.get(name).and_then(Value::as_array).cloned().unwrap_or_default();
     for snapshot in list("snapshots") {
         let last = snapshot.get("last").map(|last| member(last, "index")).unwrap_or_default();
         let error = printable(&member(&snapshot, "error"));

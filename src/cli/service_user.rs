@@ -61,7 +61,8 @@ impl User {
         let group = own.and_then(|(.., group)| group.parse().ok()).unwrap_or(folder_group);
         let named = rows(groups).find(|(_, number, _)| *number == group);
         let group_name = named.map_or_else(|| group.to_string(), |(name, ..)| name.to_owned());
-        let others = rows(groups).filter(|(.., members)| members.split(',').any(|it| it == name));
+        let others =
+            rows(groups).filter(|(.., members)| members.split(',').any(|member| member == name));
         let other_groups = others.map(|(_, number, _)| number).collect();
         Self { name, group_name, id, group, other_groups }
     }

@@ -1,7 +1,7 @@
 //! `zkpnet context`, and the file in which it stores clusters by name.
 
 use super::client::Client;
-use super::{Failure, SERVER_VARIABLE, Verdict, print_line, printable, table};
+use super::{ExitStatus, Failure, SERVER_VARIABLE, print_line, printable, table};
 use anyhow::{Context as _, anyhow};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -152,7 +152,7 @@ pub(super) fn check_free(name: &str, token_file: &Path) -> anyhow::Result<()> {
     let stored = Contexts::read(file.as_deref())?.contexts.remove(name);
     let real = |path: &Path| path.canonicalize().unwrap_or_else(|_| path.to_owned());
     anyhow::ensure!(
-        stored.is_none_or(|it| it.token_file.as_deref().map(real) == Some(real(token_file))),
+        stored.is_none_or(|context| context.token_file.as_deref().map(real) == Some(real(token_file))),
         "the context {name} is that of another cluster: choose a name with --name, or run `zkpnet \
          context remove {name}`"
     );
@@ -169,23 +169,26 @@ pub(super) fn store_cluster(
     let file = contexts_file(&|name: &str| std::env::var(name).ok());
     let file = file.context("neither HOME nor XDG_CONFIG_HOME is set")?;
     let mut all = Contexts::read(Some(&file))?;
-    let (token_file, ca_file) = (Some(token_file.to_owned()), Some(ca_file.to_owned()));
+    let token_file = Some(token_file.to_owned());
+    let ca_file = Some(ca_file.to_owned());
     let prefix = format!("{name}/");
-    all.contexts.retain(|other, it| !other.starts_with(&prefix) || it.token_file != token_file);
+    all.contexts
+        .retain(|other, context| !other.starts_with(&prefix) || context.token_file != token_file);
     for (name, server) in servers.iter().cloned() {
-        let (token_file, ca_file) = (token_file.clone(), ca_file.clone());
+        let token_file = token_file.clone();
+        let ca_file = ca_file.clone();
         all.contexts.insert(name, Stored { server, token_file, ca_file });
     }
     all.write(&file)
 }
 
-pub(super) fn run(args: ContextArgs) -> Result<Verdict, Failure> {
+pub(super) fn run(args: ContextArgs) -> Result<ExitStatus, Failure> {
     let file = contexts_file(&|name: &str| std::env::var(name).ok()).ok_or_else(|| {
         Failure::Usage(anyhow!("set HOME or XDG_CONFIG_HOME: contexts are stored there"))
     })?;
     let told = change(args.command, &file).map_err(Failure::Usage)?;
     print_line(&told)?;
-    Ok(Verdict::Done)
+    Ok(ExitStatus::Done)
 }
 
 /// Does what the command says, and returns what to print.

@@ -34,7 +34,8 @@ pub(super) fn submit_json(
     path: &str,
     body: &impl serde::Serialize,
 ) -> Result<Value, Failure> {
-    let (body, began) = (encode(body), Instant::now());
+    let body = encode(body);
+    let began = Instant::now();
     let goes_on = |is_unsettled| is_unsettled && began.elapsed() < EXCHANGE_TIMEOUT;
     submit(service, key, goes_on, |client, key, _| Ok(client.submit(path, key, body.clone())))
 }
@@ -49,8 +50,10 @@ pub(super) fn submit(
 ) -> Result<Value, Failure> {
     let generate = || format!("{}{}", zkpnet_ledger::RETRY_KEY_PREFIX, uuid::Uuid::new_v4());
     let key = key.map_or_else(generate, str::to_owned);
-    let (waiting, mut pauses) = (Waiting::new("submitting the task"), PAUSES_MS.into_iter());
-    let (mut has_connected, mut may_be_stored) = (false, false);
+    let waiting = Waiting::new("submitting the task");
+    let mut pauses = PAUSES_MS.into_iter();
+    let mut has_connected = false;
+    let mut may_be_stored = false;
     loop {
         let sent = service.at_leader(|client| match send(client, &key, &waiting)? {
             Uploaded::NotSent(error) => Err(error.into()),
@@ -125,9 +128,11 @@ pub(super) fn poll(
     let waiting = Waiting::new(awaited.activity);
     let mark = if awaited.path.contains('?') { '&' } else { '?' };
     let step_max = if waiting.is_shown() { awaited.shown_step_max } else { WAIT_STEP_MAX };
-    let (left, mut pause) = (|| wait.saturating_sub(began.elapsed()), READ_PAUSE);
+    let left = || wait.saturating_sub(began.elapsed());
+    let mut pause = READ_PAUSE;
     loop {
-        let (asked, step) = (Instant::now(), left().min(step_max) * u32::from(has_answered));
+        let asked = Instant::now();
+        let step = left().min(step_max) * u32::from(has_answered);
         let path = format!("{}{mark}wait={}ms", awaited.path, step.as_millis());
         let limit = (step + EXCHANGE_TIMEOUT).min(left() + RESPONSE_LIMIT);
         let mut read = service.client()?.get_page(&path, limit);

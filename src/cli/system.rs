@@ -58,7 +58,9 @@ mod unix {
         let stat = fs::read(format!("/proc/{pid}/stat")).ok()?;
         let stat = String::from_utf8_lossy(&stat);
         let fields: Vec<&str> = stat.rsplit_once(") ")?.1.split(' ').collect();
-        let (state, threads, ticks) = (*fields.first()?, *fields.get(17)?, fields.get(19)?);
+        let state = *fields.first()?;
+        let threads = *fields.get(17)?;
+        let ticks = fields.get(19)?;
         // A zombie holds its ports and locks until its other threads have ended, too.
         let has_ended = matches!((state, threads), ("Z" | "X", "0" | "1"));
         let boot = fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default();
@@ -71,7 +73,8 @@ mod unix {
         let mut system = System::new().ok()?;
         let pid = sysinfo::Pid::from_u32(pid);
         system.refresh_processes(ProcessesToUpdate::Some(&[pid]), true);
-        let process = system.process(pid).filter(|it| it.status() != ProcessStatus::Zombie)?;
+        let process =
+            system.process(pid).filter(|process| process.status() != ProcessStatus::Zombie)?;
         // The time is 0 if the system refuses to tell it.
         (process.start_time() != 0).then(|| process.start_time().to_string())
     }

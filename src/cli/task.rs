@@ -11,7 +11,7 @@ use super::output::printable_lines;
 use super::submission::{note_if_interrupted, submit_json, task_path, wait_for, whole_id};
 use super::witness::WitnessFile;
 use super::{
-    Failure, Format, ServiceArgs, Verdict, duration, print_line, print_note, printable, signals,
+    ExitStatus, Failure, Format, ServiceArgs, duration, print_line, print_note, printable, signals,
 };
 use anyhow::bail;
 use serde_json::{Map, Value, json};
@@ -137,7 +137,7 @@ impl OptionArgs {
             priority: self.priority.clone().map(PriorityName),
             deadline_seconds: self
                 .deadline
-                .map(|it| it.as_secs() + u64::from(it.subsec_nanos() > 0)),
+                .map(|deadline| deadline.as_secs() + u64::from(deadline.subsec_nanos() > 0)),
             max_attempts: self.max_attempts.map(u64::from),
             summary: self.summary.clone(),
             verifying_key: self.verifying_key.clone(),
@@ -151,8 +151,8 @@ impl OptionArgs {
         let CommonOptions { deadline_seconds, max_attempts, summary, .. } = self.options();
         let all = [
             ("priority", self.priority.clone()),
-            ("deadline_seconds", deadline_seconds.map(|it| it.to_string())),
-            ("max_attempts", max_attempts.map(|it| it.to_string())),
+            ("deadline_seconds", deadline_seconds.map(|seconds| seconds.to_string())),
+            ("max_attempts", max_attempts.map(|count| count.to_string())),
             ("summary", summary),
             ("verifying_key", self.verifying_key.clone()),
         ];
@@ -217,7 +217,7 @@ struct RetryArgs {
     service: ServiceArgs,
 }
 
-pub(super) fn run(args: TaskArgs) -> Result<Verdict, Failure> {
+pub(super) fn run(args: TaskArgs) -> Result<ExitStatus, Failure> {
     match args.command {
         TaskCommand::Submit(SubmitArgs { kind: SubmitKind::Merkle(args) }) => submit(&args),
         TaskCommand::Prove(args) => prove(&args),
@@ -233,16 +233,17 @@ pub(super) fn run(args: TaskArgs) -> Result<Verdict, Failure> {
     }
 }
 
-fn submit(args: &MerkleArgs) -> Result<Verdict, Failure> {
+fn submit(args: &MerkleArgs) -> Result<ExitStatus, Failure> {
     let body = merkle_body(args).map_err(Failure::Usage)?;
     let key = args.idempotency_key.as_deref();
     let response = submit_json(&args.service, key, "/api/v1/tasks/merkle", &body)?;
     show_new(&response, args.wait, &args.service)
 }
 
-fn retry(args: &RetryArgs) -> Result<Verdict, Failure> {
+fn retry(args: &RetryArgs) -> Result<ExitStatus, Failure> {
     let id = whole_id(&args.service, &args.id)?;
-    let (path, key) = (task_path(&id) + "/retry", args.idempotency_key.as_deref());
+    let path = task_path(&id) + "/retry";
+    let key = args.idempotency_key.as_deref();
     show_new(&submit_json(&args.service, key, &path, &json!({}))?, args.wait, &args.service)
 }
 
@@ -251,7 +252,7 @@ fn show_new(
     response: &Value,
     wait: Option<Duration>,
     service: &ServiceArgs,
-) -> Result<Verdict, Failure> {
+) -> Result<ExitStatus, Failure> {
     let Some(wait) = wait else { return show_briefly(response, service) };
     let id = decode::<TaskDocument>(response)?.task_id;
     let note = format!("task {} is stored", printable(&id));
@@ -268,14 +269,14 @@ fn show_new(
 }
 
 /// The responses to a submission and to a cancellation have the id and the status of a task.
-fn show_briefly(response: &Value, service: &ServiceArgs) -> Result<Verdict, Failure> {
+fn show_briefly(response: &Value, service: &ServiceArgs) -> Result<ExitStatus, Failure> {
     service
         .printer()
-        .show(response, |it: TaskDocument| format!("{} {}", it.task_id, it.status.0))?;
-    Ok(Verdict::Done)
+        .show(response, |task: TaskDocument| format!("{} {}", task.task_id, task.status.0))?;
+    Ok(ExitStatus::Done)
 }
 
-fn prove(args: &ProveArgs) -> Result<Verdict, Failure> {
+fn prove(args: &ProveArgs) -> Result<ExitStatus, Failure> {
     let Some(folder) = &args.to else {
         return show_new(&submit_inputs(args)?, args.wait, &args.service);
     };
@@ -291,11 +292,11 @@ fn prove(args: &ProveArgs) -> Result<Verdict, Failure> {
     };
     let verdict = match show_new(&response, args.wait.or(Some(WAIT_FOR_FILES)), &args.service) {
         // A closed output must not cost the files. The export fails if there is no proof.
-        Err(Failure::Output(_)) => Verdict::Done,
+        Err(Failure::Output(_)) => ExitStatus::Done,
         shown => shown?,
     };
     match verdict {
-        Verdict::Done => {
+        ExitStatus::Done => {
             let destination = Destination { folder, overwrite: args.overwrite, dev_key: false };
             let paths = destination.export(&args.service, &id, Program::Snarkjs);
             let paths = paths.inspect_err(|_| name_remedy())?;
@@ -303,8 +304,8 @@ fn prove(args: &ProveArgs) -> Result<Verdict, Failure> {
                 print_line(&paths)?;
             }
         }
-        Verdict::NoAnswer => name_remedy(),
-        Verdict::No => {}
+        ExitStatus::NoAnswer => name_remedy(),
+        ExitStatus::No => {}
     }
     Ok(verdict)
 }
@@ -394,7 +395,7 @@ fn in_hexadecimal(value: Value) -> Value {
     }
 }
 
-fn get(args: &GetArgs) -> Result<Verdict, Failure> {
+fn get(args: &GetArgs) -> Result<ExitStatus, Failure> {
     let id = whole_id(&args.service, &args.id)?;
     let task = match args.wait {
         Some(wait) => wait_for(&args.service, &id, wait, false)?,
@@ -403,14 +404,14 @@ fn get(args: &GetArgs) -> Result<Verdict, Failure> {
     show(&task, args.wait.is_some(), &args.service)
 }
 
-fn show(page: &Page, has_waited: bool, service: &ServiceArgs) -> Result<Verdict, Failure> {
+fn show(page: &Page, has_waited: bool, service: &ServiceArgs) -> Result<ExitStatus, Failure> {
     let text = |task| describe(task, signals::from_task(&page.body));
     service.printer().show_with_ages(&page.json, text)?;
     Ok(match decode::<TaskDocument>(&page.json)?.status.0.as_str() {
-        "failed" | "cancelled" => Verdict::No,
-        "completed" => Verdict::Done,
-        _ if has_waited => Verdict::NoAnswer,
-        _ => Verdict::Done,
+        "failed" | "cancelled" => ExitStatus::No,
+        "completed" => ExitStatus::Done,
+        _ if has_waited => ExitStatus::NoAnswer,
+        _ => ExitStatus::Done,
     })
 }
 
@@ -427,7 +428,8 @@ fn describe(task: TaskDocument, mut signals: Vec<(String, String)>) -> String {
         format!("queued {queued}, proving {proving}, verifying {verifying}")
     });
     let outputs = task.outputs_checked.filter(|_| task.merkle_root.is_none());
-    let outputs = outputs.map(|it| if it { "checked" } else { "rest on trust in the worker" });
+    let outputs = outputs
+        .map(|is_checked| if is_checked { "checked" } else { "rest on trust in the worker" });
     let facts = [
         ("task_id", Some(task.task_id)),
         ("status", Some(task.status.0)),
@@ -442,7 +444,7 @@ fn describe(task: TaskDocument, mut signals: Vec<(String, String)>) -> String {
         ("worker_id", task.worker_id),
         ("attempts", Some(task.attempts.to_string())),
         ("waiting_for", task.waiting_for),
-        ("queue_position", task.queue_position.map(|place| place.to_string())),
+        ("queue_position", task.queue_position.map(|endpoint| endpoint.to_string())),
         ("error", task.error),
         ("summary", task.summary),
         ("meta", (!task.meta.is_empty()).then(|| json!(task.meta).to_string())),
@@ -459,12 +461,12 @@ fn describe(task: TaskDocument, mut signals: Vec<(String, String)>) -> String {
         value.filter(|value| !value.is_empty()).map(|value| format!("{name:15} {value}"))
     };
     let mut lines: Vec<String> = facts.into_iter().filter_map(line).collect();
-    for it in &task.attempt_history {
+    for attempt in &task.attempt_history {
         lines.push(format!(
             "  attempt {} on {}: {}",
-            it.attempt,
-            it.worker_id,
-            follow::outcome(it)
+            attempt.attempt,
+            attempt.worker_id,
+            follow::outcome(attempt)
         ));
     }
     // The root has its line above, in the form in which trees are published.
@@ -476,13 +478,13 @@ fn describe(task: TaskDocument, mut signals: Vec<(String, String)>) -> String {
     printable_lines(&lines)
 }
 
-fn cancel(args: &ChangeArgs) -> Result<Verdict, Failure> {
+fn cancel(args: &ChangeArgs) -> Result<ExitStatus, Failure> {
     let Some(id) = &args.id else { return jobs::cancel(args) };
     let id = whole_id(&args.service, id)?;
     show_briefly(&args.service.post(&(task_path(&id) + "/cancel"), &json!({}))?, &args.service)
 }
 
-fn delete(args: &ChangeArgs) -> Result<Verdict, Failure> {
+fn delete(args: &ChangeArgs) -> Result<ExitStatus, Failure> {
     let Some(id) = &args.id else { return jobs::delete(args) };
     let id = whole_id(&args.service, id)?;
     args.service.at_leader(|client| Ok(client.delete(&task_path(&id))?))?;

@@ -33,7 +33,8 @@ fn coloured_line(line: &str) -> String {
     let cells = line.split_inclusive("  ").map(|cell| {
         let word = cell.trim();
         let colour = colour_of(word);
-        colour.map_or_else(|| cell.to_owned(), |it| cell.replacen(word, &paint(it, word), 1))
+        colour
+            .map_or_else(|| cell.to_owned(), |colour| cell.replacen(word, &paint(colour, word), 1))
     });
     cells.collect()
 }
@@ -51,8 +52,8 @@ fn colour_of(state: &str) -> Option<&'static str> {
 
 /// The answer with ages in place of its times: `3 min ago` for each member that is called `until`
 /// or ends with `_at`.
-pub(super) fn with_ages(answer: &Value, now: i64) -> Value {
-    match answer {
+pub(super) fn with_ages(response: &Value, now: i64) -> Value {
+    match response {
         Value::Array(items) => items.iter().map(|item| with_ages(item, now)).collect(),
         Value::Object(members) => {
             let members = members.iter().map(|(name, value)| {
@@ -135,9 +136,9 @@ const ANSWER_BYTES_MAX: u64 = 64;
 fn ask(input: &mut impl BufRead, output: &mut impl Write, question: &str) -> io::Result<bool> {
     write!(output, "{} [y/N] ", as_text(question))?;
     output.flush()?;
-    let mut answer = String::new();
-    input.take(ANSWER_BYTES_MAX).read_line(&mut answer)?;
-    Ok(["y", "yes"].contains(&answer.trim().to_lowercase().as_str()))
+    let mut response = String::new();
+    input.take(ANSWER_BYTES_MAX).read_line(&mut response)?;
+    Ok(["y", "yes"].contains(&response.trim().to_lowercase().as_str()))
 }
 
 #[cfg(test)]
@@ -194,11 +195,11 @@ mod tests {
 
     #[test]
     fn only_a_clear_yes_is_consent() {
-        for (answer, expected) in
+        for (response, expected) in
             [("y\n", true), ("YES\n", true), ("\n", false), ("", false), ("yellow\n", false)]
         {
             let mut shown = Vec::new();
-            assert_eq!(ask(&mut answer.as_bytes(), &mut shown, "Go?").unwrap(), expected);
+            assert_eq!(ask(&mut response.as_bytes(), &mut shown, "Go?").unwrap(), expected);
             assert_eq!(shown, b"Go? [y/N] ");
         }
     }

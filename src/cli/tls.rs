@@ -6,7 +6,7 @@
 mod kubernetes;
 
 use super::terminal::Consent;
-use super::{Failure, Verdict, print_line, print_note, table};
+use super::{ExitStatus, Failure, print_line, print_note, table};
 use anyhow::Context as _;
 use std::path::{Path, PathBuf};
 use zkpnet_base::tls::{CertRole, DevelopmentCertificates, PemPair, random_secret};
@@ -93,11 +93,11 @@ struct Replace {
     consent: Consent,
 }
 
-pub(super) fn run(args: &TlsArgs) -> Result<Verdict, Failure> {
+pub(super) fn run(args: &TlsArgs) -> Result<ExitStatus, Failure> {
     match &args.command {
         TlsCommand::Init(args) => {
             let verdict = write_all(&certificates(args).map_err(Failure::Usage)?, args.replace)?;
-            if verdict == Verdict::Done {
+            if verdict == ExitStatus::Done {
                 print_note(
                     "ca-key.pem can issue certificates of every role: no process needs it, keep it \
                      elsewhere",
@@ -110,7 +110,7 @@ pub(super) fn run(args: &TlsArgs) -> Result<Verdict, Failure> {
             secret(args, "cluster.token_file of every process of the cluster")
         }
         TlsCommand::DataKey(args) => data_key(args),
-        TlsCommand::Kubernetes(args) => kubernetes::run(args).map(|()| Verdict::Done),
+        TlsCommand::Kubernetes(args) => kubernetes::run(args).map(|()| ExitStatus::Done),
     }
 }
 
@@ -129,16 +129,16 @@ enum Readers {
 }
 
 /// Writes all files and prints where they belong. If one exists already, writes none.
-fn write_all(outputs: &[Output], replace: Replace) -> Result<Verdict, Failure> {
+fn write_all(outputs: &[Output], replace: Replace) -> Result<ExitStatus, Failure> {
     if !may_write(outputs.iter().map(|output| output.path.as_path()), NO_COPY, replace)? {
-        return Ok(Verdict::No);
+        return Ok(ExitStatus::No);
     }
     for output in outputs {
         write(output).map_err(Failure::Usage)?;
     }
     let row = |output: &Output| vec![output.path.display().to_string(), output.purpose.clone()];
     print_line(&table(&["FILE", "GOES TO"], &outputs.iter().map(row).collect::<Vec<_>>()))?;
-    Ok(Verdict::Done)
+    Ok(ExitStatus::Done)
 }
 
 fn certificates(args: &InitArgs) -> anyhow::Result<Vec<Output>> {
@@ -231,9 +231,9 @@ fn settings(role: CertRole, holders: &str) -> (String, String) {
 }
 
 /// Replaces no key without keeping it: without the old one, the inputs of open tasks are lost.
-fn data_key(args: &SecretArgs) -> Result<Verdict, Failure> {
+fn data_key(args: &SecretArgs) -> Result<ExitStatus, Failure> {
     if !may_write([args.out.as_path()], "The old key is kept in another file.", args.replace)? {
-        return Ok(Verdict::No);
+        return Ok(ExitStatus::No);
     }
     let old = keep_copy(&args.out).map_err(Failure::Usage)?;
     write_secret(&args.out, "storage.key_file of every coordinator; keep a copy of it")?;
@@ -244,7 +244,7 @@ fn data_key(args: &SecretArgs) -> Result<Verdict, Failure> {
             old.display()
         ));
     }
-    Ok(Verdict::Done)
+    Ok(ExitStatus::Done)
 }
 
 /// Gives a file, if there is one, a second name that is not in use yet. Writing a new file under
@@ -273,12 +273,12 @@ fn keep_copy(path: &Path) -> anyhow::Result<Option<PathBuf>> {
     Ok(Some(copy))
 }
 
-fn secret(args: &SecretArgs, purpose: &str) -> Result<Verdict, Failure> {
+fn secret(args: &SecretArgs, purpose: &str) -> Result<ExitStatus, Failure> {
     if !may_write([args.out.as_path()], NO_COPY, args.replace)? {
-        return Ok(Verdict::No);
+        return Ok(ExitStatus::No);
     }
     write_secret(&args.out, purpose)?;
-    Ok(Verdict::Done)
+    Ok(ExitStatus::Done)
 }
 
 fn write_secret(path: &Path, purpose: &str) -> Result<(), Failure> {
@@ -343,7 +343,7 @@ mod tests {
         Replace { force, consent: Consent { yes: true } }
     }
 
-    fn init_in(folder: &Path, force: bool) -> Result<Verdict, Failure> {
+    fn init_in(folder: &Path, force: bool) -> Result<ExitStatus, Failure> {
         run(&TlsArgs {
             command: TlsCommand::Init(InitArgs {
                 out: folder.join("made"),
@@ -360,12 +360,13 @@ mod tests {
     #[test]
     fn what_is_made_can_be_used_and_keys_are_their_owners_alone() {
         let folder = tempfile::tempdir().unwrap();
-        assert!(matches!(init_in(folder.path(), false), Ok(Verdict::Done)));
+        assert!(matches!(init_in(folder.path(), false), Ok(ExitStatus::Done)));
         let made = folder.path().join("made");
         for role in CertRole::ALL {
             let key = made.join(format!("{role}-key.pem"));
             assert!(is_private(&key), "{role}");
-            let (cert, ca) = (made.join(format!("{role}.pem")), Some(made.join("ca.pem")));
+            let cert = made.join(format!("{role}.pem"));
+            let ca = Some(made.join("ca.pem"));
             TlsMaterial::open(TlsFiles { cert, key, ca }).unwrap();
         }
         assert!(is_private(&made.join("ca-key.pem")));
@@ -377,7 +378,8 @@ mod tests {
         init_in(folder.path(), false).unwrap();
         let made = folder.path().join("made");
         let issue = |role, hosts: &[&str]| {
-            let (authority, out) = (made.clone(), folder.path().join("more"));
+            let authority = made.clone();
+            let out = folder.path().join("more");
             let hosts = hosts.iter().map(|&host| host.to_owned()).collect();
             run(&TlsArgs {
                 command: TlsCommand::Issue(IssueArgs {
@@ -401,8 +403,8 @@ mod tests {
         );
         let more = folder.path().join("more");
         for role in ["coordinator", "worker"] {
-            let (cert, key) =
-                (more.join(format!("{role}.pem")), more.join(format!("{role}-key.pem")));
+            let cert = more.join(format!("{role}.pem"));
+            let key = more.join(format!("{role}-key.pem"));
             assert!(is_private(&key));
             TlsMaterial::open(TlsFiles { cert, key, ca: Some(made.join("ca.pem")) }).unwrap();
         }
@@ -414,7 +416,8 @@ mod tests {
         init_in(folder.path(), false).unwrap();
         let purposes = |role, hosts: &[&str]| {
             let hosts = hosts.iter().map(|&host| host.to_owned()).collect();
-            let (authority, out) = (folder.path().join("made"), folder.path().join("more"));
+            let authority = folder.path().join("made");
+            let out = folder.path().join("more");
             issue(&IssueArgs { authority, role, hosts, out, replace: replace(false) })
                 .unwrap()
                 .map(|output| output.purpose)
@@ -441,7 +444,8 @@ mod tests {
     #[test]
     fn a_token_and_a_data_key_are_what_their_readers_expect() {
         let folder = tempfile::tempdir().unwrap();
-        let (token, key) = (folder.path().join("token"), folder.path().join("data.key"));
+        let token = folder.path().join("token");
+        let key = folder.path().join("data.key");
         let args = |out: &Path, force| SecretArgs { out: out.to_owned(), replace: replace(force) };
         run(&TlsArgs { command: TlsCommand::Token(args(&token, false)) }).unwrap();
         run(&TlsArgs { command: TlsCommand::DataKey(args(&key, false)) }).unwrap();

@@ -14,7 +14,7 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 use zkpnet_api::{AddCircuitRequest, UploadResponse};
 use zkpnet_offline::draft::{Draft, Readers};
-use zkpnet_offline::output_file::check_places;
+use zkpnet_offline::output_file::check_destinations;
 use zkpnet_offline::waiting::Waiting;
 use zkpnet_proof::circom::is_graph;
 use zkpnet_store::DOWNLOAD_BYTES_MAX;
@@ -149,8 +149,9 @@ pub(super) fn upload(client: &Client, path: &Path) -> Result<String, Failure> {
     let usage = |error| file_failure("read", path, error);
     let mut file = File::open(path).map_err(usage)?;
     let mut progress = Progress::new(&format!("reading {}", path.display()), NOTE_EVERY);
-    let modified = || path.metadata().and_then(|it| it.modified()).ok();
-    let (mut hash, hashed_version) = (Sha256::new(), modified());
+    let modified = || path.metadata().and_then(|metadata| metadata.modified()).ok();
+    let mut hash = Sha256::new();
+    let hashed_version = modified();
     let total = std::io::copy(&mut file, &mut HashWriter(&mut hash)).map_err(usage)?;
     let digest = hex::encode(hash.finalize());
     if total == 0 {
@@ -159,21 +160,24 @@ pub(super) fn upload(client: &Client, path: &Path) -> Result<String, Failure> {
     let url = format!("/api/v1/uploads/{digest}");
     // Also an unreachable service is reported at once here, and not after an hour.
     let mut state = client.read::<UploadResponse>(&url, EXCHANGE_TIMEOUT)?;
-    let (mut advanced, mut gaps, mut discards) = (Instant::now(), 0, 0);
+    let mut advanced = Instant::now();
+    let mut gaps = 0;
+    let mut discards = 0;
     while !state.complete {
         // The service has all bytes, but not on a majority of the coordinators: send the last
         // again.
         let first = state.received.min(total - 1);
         let length = CHUNK_BYTES.min(total - first);
-        let mut piece = vec![0; length as usize];
+        let mut chunk = vec![0; length as usize];
         file.seek(SeekFrom::Start(first)).map_err(usage)?;
-        file.read_exact(&mut piece).map_err(usage)?;
-        let ([sent, of], percent) = ([first, total].map(size_text), first * 100 / total);
+        file.read_exact(&mut chunk).map_err(usage)?;
+        let [sent, of] = [first, total].map(size_text);
+        let percent = first * 100 / total;
         progress.say(format!("sending {}: {percent} %, {sent} of {of}", path.display()));
         let range = format!("bytes {first}-{}/{total}", first + length - 1);
         let headers =
             [("content-type", "application/octet-stream"), ("content-range", range.as_str())];
-        let mut error = match client.send(Method::PUT, &url, &headers, Bytes::from(piece)) {
+        let mut error = match client.send(Method::PUT, &url, &headers, Bytes::from(chunk)) {
             Ok(response) => {
                 (state, advanced) = (decode(&response)?, Instant::now());
                 continue;
@@ -224,7 +228,9 @@ pub fn add_small_circuit(
         let url = format!("/api/v1/uploads/{digest}");
         client.send(Method::PUT, &url, &headers, Bytes::from_static(content)).map(|_| Some(digest))
     };
-    let (name, wasm, zkey) = (name.to_owned(), send(wasm)?, send(zkey)?);
+    let name = name.to_owned();
+    let wasm = send(wasm)?;
+    let zkey = send(zkey)?;
     let body = AddCircuitRequest { name, wasm, zkey, ..AddCircuitRequest::default() };
     let mut progress = Progress::new("the service checks the files", NOTE_EVERY);
     retry(&mut progress, || client.post("/api/v1/circuits", &[], &body))?;
@@ -253,25 +259,26 @@ pub(super) fn download(
     mut path: PathBuf,
 ) -> Result<(PathBuf, Draft), Failure> {
     let read = |offset: usize| client.get_bytes(&format!("{url}?offset={offset}"));
-    let (mut piece, expected) = read(0)?;
-    if is_graph(&piece) {
+    let (mut chunk, expected) = read(0)?;
+    if is_graph(&chunk) {
         path.set_extension("graph");
     }
     let kind = path.extension().unwrap_or_default().to_string_lossy();
-    check_places(&[&path], &kind, &[]).map_err(Failure::Usage)?;
+    check_destinations(&[&path], &kind, &[]).map_err(Failure::Usage)?;
     let usage = |error| file_failure("write", &path, error);
     let mut draft = Draft::new(&path, Readers::Anyone).map_err(usage)?;
     let mut progress = Progress::new(&format!("writing {}", path.display()), NOTE_EVERY);
-    let (mut offset, mut hash) = (0, Sha256::new());
+    let mut offset = 0;
+    let mut hash = Sha256::new();
     loop {
-        draft.file().write_all(&piece).map_err(usage)?;
-        hash.update(&piece);
-        offset += piece.len();
+        draft.file().write_all(&chunk).map_err(usage)?;
+        hash.update(&chunk);
+        offset += chunk.len();
         progress.say(format!("writing {}: {}", path.display(), size_text(offset as u64)));
-        if piece.len() < DOWNLOAD_BYTES_MAX {
+        if chunk.len() < DOWNLOAD_BYTES_MAX {
             break;
         }
-        piece = read(offset)?.0;
+        chunk = read(offset)?.0;
     }
     let found = hex::encode(hash.finalize());
     // A proxy may put a tag of its own there.

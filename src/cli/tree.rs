@@ -45,7 +45,8 @@ impl GroupedHelp for clap::Command {
 /// The template of `zkpnet --help`. clap itself knows only a single list of commands.
 fn help_template(tree: &clap::Command) -> String {
     let styles = Styles::styled();
-    let (title, literal) = (styles.get_header(), styles.get_literal());
+    let title = styles.get_header();
+    let literal = styles.get_literal();
     let mut text = "{about-with-newline}\n{usage-heading} {usage}\n".to_owned();
     for (group, names) in GROUPS {
         text.push_str(&format!("\n{title}{group}:{title:#}\n"));

@@ -4,7 +4,7 @@ use super::client::decode;
 use super::context::{Access, COORDINATOR};
 use super::output::{cell, print_text, table};
 use super::paging::with_query;
-use super::{Failure, Verdict, printable};
+use super::{ExitStatus, Failure, printable};
 use std::time::Duration;
 use zkpnet_api::{UsageDocument, UsageTotalsResponse};
 use zkpnet_offline::print::{print_line, print_warning};
@@ -62,7 +62,7 @@ impl Division {
     }
 }
 
-pub(super) fn run(args: &UsageArgs) -> Result<Verdict, Failure> {
+pub(super) fn run(args: &UsageArgs) -> Result<ExitStatus, Failure> {
     let response = args.access.client(COORDINATOR)?.get(&args.path(), Duration::ZERO)?;
     let usage: UsageTotalsResponse = decode(&response)?;
     if let Some(since) = &usage.kept_since {
@@ -73,7 +73,7 @@ pub(super) fn run(args: &UsageArgs) -> Result<Verdict, Failure> {
         Output::Json => print_line(&format!("{response:#}")),
         Output::Csv => print_line(&csv(&usage, &args.by)),
     }?;
-    Ok(Verdict::Done)
+    Ok(ExitStatus::Done)
 }
 
 impl UsageArgs {

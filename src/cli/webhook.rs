@@ -4,7 +4,7 @@ use super::client::percent_encode;
 use super::list::label;
 use super::output::{cell, table_of};
 use super::terminal::Consent;
-use super::{Failure, ServiceArgs, Verdict};
+use super::{ExitStatus, Failure, ServiceArgs};
 use anyhow::anyhow;
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -105,7 +105,7 @@ fn path(id: &str, rest: &str) -> String {
     format!("{WEBHOOKS}/{}{rest}", percent_encode(id))
 }
 
-pub(super) fn run(args: &WebhookArgs) -> Result<Verdict, Failure> {
+pub(super) fn run(args: &WebhookArgs) -> Result<ExitStatus, Failure> {
     match &args.command {
         WebhookCommand::Add(AddArgs { url, on, circuit, meta, service }) => {
             let labels: BTreeMap<_, _> = meta.iter().cloned().collect();
@@ -129,7 +129,7 @@ pub(super) fn run(args: &WebhookArgs) -> Result<Verdict, Failure> {
             let question =
                 || format!("Remove the webhook {id}? The messages that wait for it are lost.");
             if !consent.is_given(question)? {
-                return Ok(Verdict::No);
+                return Ok(ExitStatus::No);
             }
             let response = service.at_leader(|client| Ok(client.delete(&path(id, ""))?))?;
             service.printer().print(&response, |_| format!("{id} removed"))?;
@@ -140,7 +140,7 @@ pub(super) fn run(args: &WebhookArgs) -> Result<Verdict, Failure> {
         }
         WebhookCommand::Test(IdArgs { id, service }) => {
             let response = service.post(&path(id, "/test"), &json!({}))?;
-            service.printer().show(&response, |it: MessageResponse| it.message_id)?;
+            service.printer().show(&response, |reply: MessageResponse| reply.message_id)?;
         }
         WebhookCommand::Deliveries(DeliveriesArgs { id, status, service }) => {
             let query = status.as_ref().map(|status| format!("?status={}", percent_encode(status)));
@@ -151,10 +151,10 @@ pub(super) fn run(args: &WebhookArgs) -> Result<Verdict, Failure> {
         WebhookCommand::Redeliver(RedeliverArgs { id, message, service }) => {
             let path = path(id, &format!("/deliveries/{}/redeliver", percent_encode(message)));
             let response = service.post(&path, &json!({}))?;
-            service.printer().show(&response, |it: MessageResponse| it.message_id)?;
+            service.printer().show(&response, |reply: MessageResponse| reply.message_id)?;
         }
     }
-    Ok(Verdict::Done)
+    Ok(ExitStatus::Done)
 }
 
 fn secret(new: NewWebhookResponse) -> String {
@@ -173,9 +173,11 @@ fn webhooks(list: WebhookListResponse) -> String {
 
 fn deliveries(list: DeliveryListResponse) -> String {
     let header = ["MESSAGE", "TYPE", "TASK", "STATUS", "SENT", "ANSWER", "ERROR", "NEXT"];
-    table_of(header, list.deliveries, |it| {
-        let [task, error, next] = [&it.task_id, &it.last_error, &it.next_attempt_at].map(cell);
-        let (sent, status) = (it.attempts.to_string(), cell(&it.last_status));
-        [it.message_id, it.kind, task, it.status, sent, status, error, next]
+    table_of(header, list.deliveries, |delivery| {
+        let [task, error, next] =
+            [&delivery.task_id, &delivery.last_error, &delivery.next_attempt_at].map(cell);
+        let sent = delivery.attempts.to_string();
+        let status = cell(&delivery.last_status);
+        [delivery.message_id, delivery.kind, task, delivery.status, sent, status, error, next]
     })
 }

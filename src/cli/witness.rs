@@ -26,8 +26,10 @@ pub(super) struct WitnessFile {
 impl WitnessFile {
     /// `None` if this is no regular file that begins like a witness.
     pub(super) fn open(path: &Path) -> Option<Self> {
-        let about = path.metadata().ok().filter(|it| it.is_file() && path != Path::new("-"))?;
-        let (mut file, mut head) = (File::open(path).ok()?, [0; 4]);
+        let about =
+            path.metadata().ok().filter(|metadata| metadata.is_file() && path != Path::new("-"))?;
+        let mut file = File::open(path).ok()?;
+        let mut head = [0; 4];
         file.read_exact(&mut head).ok()?;
         let name = path.display().to_string();
         is_witness(&head).then(|| Self { name, content: Box::new(file), bytes: about.len() })
@@ -46,7 +48,8 @@ impl WitnessFile {
         parameters: &[(String, String)],
         idempotency_key: Option<&str>,
     ) -> Result<Value, Failure> {
-        let (url, bytes) = (with_query(path, parameters), self.bytes);
+        let url = with_query(path, parameters);
+        let bytes = self.bytes;
         submit(
             service,
             idempotency_key,
@@ -85,15 +88,15 @@ struct Sending<'a> {
 impl BodySource for Sending<'_> {
     type Error = io::Error;
 
-    async fn next_piece(&mut self) -> io::Result<Bytes> {
-        let mut piece = vec![0; CHUNK_BYTES.min(self.of.bytes - self.sent) as usize];
-        self.of.content.read_exact(&mut piece)?;
-        self.sent += piece.len() as u64;
+    async fn next_chunk(&mut self) -> io::Result<Bytes> {
+        let mut chunk = vec![0; CHUNK_BYTES.min(self.of.bytes - self.sent) as usize];
+        self.of.content.read_exact(&mut chunk)?;
+        self.sent += chunk.len() as u64;
         let [sent, all] = [self.sent, self.of.bytes].map(size_text);
         self.waiting.say(match self.sent < self.of.bytes {
             true => format!("sending {}: {sent} of {all}", self.of.name),
             false => format!("the service stores {}", self.of.name),
         });
-        Ok(piece.into())
+        Ok(chunk.into())
     }
 }

@@ -1,12 +1,12 @@
 //! `zkpnet worker list` and `zkpnet cluster workers`.
 
 use super::output::table_of;
-use super::{Client, Failure, Printer, Verdict, printable};
+use super::{Client, ExitStatus, Failure, Printer, printable};
 use zkpnet_api::WorkerListResponse;
 
-pub(super) fn show_workers(client: &Client, printer: &Printer) -> Result<Verdict, Failure> {
+pub(super) fn show_workers(client: &Client, printer: &Printer) -> Result<ExitStatus, Failure> {
     printer.show_with_ages(&client.list("workers")?, describe_workers)?;
-    Ok(Verdict::Done)
+    Ok(ExitStatus::Done)
 }
 
 fn describe_workers(list: WorkerListResponse) -> String {

@@ -118,7 +118,7 @@ pub enum Notice {
     /// A variable that looks like one of zkpnet's but is not read.
     #[display(
         "variable {name} is not read{}",
-        instead.as_ref().map(|it| format!("; did you mean {it}?")).unwrap_or_default()
+        instead.as_ref().map(|similar| format!("; did you mean {similar}?")).unwrap_or_default()
     )]
     IgnoredVariable {
         name: String,

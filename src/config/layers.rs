@@ -96,7 +96,8 @@ impl Layers {
     fn note_fault(&mut self, spec: &KeySpec, fault: RawFault, origin: &Origin) {
         let faults = match fault {
             RawFault::Text(reason) => {
-                let (key, origin) = (spec.path.to_owned(), origin.clone());
+                let key = spec.path.to_owned();
+                let origin = origin.clone();
                 self.errors.push(ConfigError::Invalid { key, origin, reason });
                 return;
             }

@@ -214,7 +214,8 @@ fn finish(hostname: Option<&str>, mut layers: Layers) -> Result<Loaded, ConfigEr
                 .map(|spec| (spec.path, layers.origin(spec.path)))
                 .filter(|(_, origin)| *origin != Origin::Default)
                 .collect();
-            let (role, notices) = (layers.role, layers.notices);
+            let role = layers.role;
+            let notices = layers.notices;
             Ok(Loaded { role, config, notices, origins, effective, request: None })
         }
         _ => Err(ConfigErrors(layers.errors)),

@@ -18,11 +18,11 @@ pub(super) fn bindings(config: &Config) -> impl Iterator<Item = String> {
 /// The programs that this process cannot run.
 pub(super) fn unusable(loaded: &Loaded) -> impl Iterator<Item = ConfigError> {
     let entries = loaded.config.worker.programs.iter().enumerate();
-    entries.filter(|_| Roles::PROVING.contains(loaded.role)).flat_map(move |(place, entry)| {
+    entries.filter(|_| Roles::PROVING.contains(loaded.role)).flat_map(move |(position, entry)| {
         entry.paths().filter_map(move |(step, path)| {
             let error = check_program(Path::new(path)).err()?;
             Some(ConfigError::Invalid {
-                key: format!("{KEY}[{place}].{step}"),
+                key: format!("{KEY}[{position}].{step}"),
                 origin: loaded.origins.get(KEY).cloned().unwrap_or(Origin::Default),
                 reason: format!("cannot run {}: {error}", shown_file(path)),
             })

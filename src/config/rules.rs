@@ -55,7 +55,8 @@ fn advise(layers: &mut Layers, path: &'static str, text: &str) {
 
 fn raft_timing(config: &Config, layers: &mut Layers) {
     let raft = &config.raft;
-    let (min, max) = (raft.election_timeout_min, raft.election_timeout_max);
+    let min = raft.election_timeout_min;
+    let max = raft.election_timeout_max;
     conflict(
         layers,
         &["raft.election_timeout_min", "raft.election_timeout_max"],
@@ -209,7 +210,9 @@ fn who_may_speak(config: &Config, layers: &mut Layers) {
     if config.raft.tls_enabled || config.cluster.token_file.is_some() || config.cluster.insecure {
         return;
     }
-    let (raft, grpc, http) = (&config.raft, &config.grpc, &config.http);
+    let raft = &config.raft;
+    let grpc = &config.grpc;
+    let http = &config.http;
     let hosts = [
         ("raft.advertise_address", raft.advertise_address.host()),
         ("grpc.advertise_address", grpc.advertise_address.host()),
@@ -232,7 +235,9 @@ fn who_may_speak(config: &Config, layers: &mut Layers) {
 /// Warns about a port that listens on IPv4 and advertises IPv6, or the reverse. It is no error,
 /// because a proxy may translate between them.
 fn families(config: &Config, layers: &mut Layers) {
-    let (raft, grpc, http) = (&config.raft, &config.grpc, &config.http);
+    let raft = &config.raft;
+    let grpc = &config.grpc;
+    let http = &config.http;
     for (keys, host, address) in [
         (["raft.host", "raft.advertise_address"], &raft.host, &raft.advertise_address),
         (["grpc.host", "grpc.advertise_address"], &grpc.host, &grpc.advertise_address),
@@ -470,7 +475,7 @@ mod tests {
         let key = |error: &ConfigError| match error {
             ConfigError::Invalid { key, reason, .. } => {
                 let file = reason.strip_prefix("cannot read ");
-                assert!(file.is_some_and(|it| Path::new(it).has_root()), "{reason}");
+                assert!(file.is_some_and(|path| Path::new(path).has_root()), "{reason}");
                 key.clone()
             }
             other => other.to_string(),
@@ -481,7 +486,8 @@ mod tests {
     #[test]
     fn every_file_that_the_role_reads_must_be_there() {
         let folder = tempfile::tempdir().unwrap();
-        let (there, missing) = (folder.path().join("there"), folder.path().join("missing"));
+        let there = folder.path().join("there");
+        let missing = folder.path().join("missing");
         std::fs::write(&there, "x").unwrap();
         let yes = Path::new("true");
         let coordinator = |key: &Path, tls: &Path, cert: &Path| {

@@ -152,11 +152,13 @@ mod tests {
 
     #[test]
     fn each_plain_link_beyond_loopback_is_refused_unless_the_setting_allows_it() {
-        let (token, local) = (("CLUSTER__TOKEN_FILE", "token"), ("HTTP__HOST", "127.0.0.1"));
+        let token = ("CLUSTER__TOKEN_FILE", "token");
+        let local = ("HTTP__HOST", "127.0.0.1");
         let alone = ("RAFT__ADVERTISE_ADDRESS", "localhost:7000");
         let database = ("DATABASE__HOST", "db");
         let collector = ("TRACING__OTLP_ENDPOINT", "http://collector:4318");
-        let (https, tls) = ("http.tls_cert_file", "raft.tls_enabled");
+        let https = "http.tls_cert_file";
+        let tls = "raft.tls_enabled";
         for (role, settings, expected) in [
             (Role::Dev, &[][..], &[][..]),
             (Role::Dev, &[("HTTP__HOST", "0.0.0.0")], &[https]),
@@ -194,7 +196,8 @@ mod tests {
 
     #[test]
     fn a_database_on_another_host_is_verified_by_default() {
-        let (remote, ca) = (("DATABASE__HOST", "db"), ("DATABASE__CA_FILE", "ca.pem"));
+        let remote = ("DATABASE__HOST", "db");
+        let ca = ("DATABASE__CA_FILE", "ca.pem");
         for (settings, mode, starts) in [
             (&[remote][..], SslMode::VerifyFull, false),
             (&[remote, ca], SslMode::VerifyFull, true),

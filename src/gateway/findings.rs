@@ -11,22 +11,27 @@ pub(super) fn findings(view: &View, files: &FileChecks) -> Vec<Finding> {
     let no_leader = Vec::from_iter(view.leader.is_none().then_some(no_leader));
     let mut probes: Vec<&Probe> = view.probes.iter().collect();
     // The leader has the newest ledger.
-    probes.sort_by_key(|it| !view.leader.as_ref().is_some_and(|of| Arc::ptr_eq(of, &it.of)));
+    probes.sort_by_key(|probe| !view.leader.as_ref().is_some_and(|of| Arc::ptr_eq(of, &probe.of)));
     let reports = probes.into_iter().map(|probe| coordinator_findings(view, probe));
     let mut all = Finding::merge(std::iter::once(no_leader).chain(reports));
     Finding::keep_causes(&mut all);
     // Requests avoid a coordinator that has lost touch with the leader.
-    for finding in all.iter_mut().filter(|it| it.code == "no_leader") {
+    for finding in all.iter_mut().filter(|finding| finding.code == "no_leader") {
         finding.affects_clients = view.leader.is_none();
     }
-    let own = |it: Finding| Finding { detail: format!("the gateway's {}", it.detail), ..it };
+    let own = |finding: Finding| Finding {
+        detail: format!("the gateway's {}", finding.detail),
+        ..finding
+    };
     all.extend(files.findings().into_iter().map(own));
     all
 }
 
 /// Whether no leader takes requests.
 pub(super) fn lacks_leader(findings: &[Finding]) -> bool {
-    findings.iter().any(|it| matches!(it.code.as_str(), "leader_unreachable" | "leader_hangs"))
+    findings
+        .iter()
+        .any(|finding| matches!(finding.code.as_str(), "leader_unreachable" | "leader_hangs"))
 }
 
 fn coordinator_findings(view: &View, probe: &Probe) -> Vec<Finding> {

@@ -124,7 +124,7 @@ pub fn start(
         requires_keys: options.requires_keys,
         runtime: tokio::runtime::Handle::current(),
     });
-    let limits = http::limits(&options.http).with_patience(options.failover_wait);
+    let limits = http::limits(&options.http).with_wait_limit(options.failover_wait);
     let routes = move |config: &mut web::ServiceConfig| {
         config.app_data(web::Data::clone(&state));
         configure(config);

@@ -161,8 +161,8 @@ pub const PAGES: &[(&str, &str, Permission)] = &[
 #[must_use]
 pub(super) fn rule(method: &str, path: &str) -> Option<Permission> {
     let method = if method == "HEAD" { "GET" } else { method };
-    let is_it = |rule: &&(&str, &str, Permission)| rule.0 == method && rule.1 == path;
-    RULES.iter().chain(PAGES).find(is_it).map(|(_, _, permission)| *permission)
+    let is_wanted = |rule: &&(&str, &str, Permission)| rule.0 == method && rule.1 == path;
+    RULES.iter().chain(PAGES).find(is_wanted).map(|(_, _, permission)| *permission)
 }
 
 /// The sender of a request, as far as its credentials say.
@@ -204,7 +204,8 @@ impl Caller {
     }
 
     pub(super) const fn accounts(self, state: &AppState) -> Accounts<'_> {
-        let (raft, catch_up) = (&state.raft, &state.access.catch_up);
+        let raft = &state.raft;
+        let catch_up = &state.access.catch_up;
         Accounts { raft, catch_up, tenant: self.tenant, is_operator: self.is_operator }
     }
 
@@ -462,8 +463,8 @@ async fn caller_from_token(
     let look_up = |ledger: &Ledger| {
         let tenant = ledger.tenant_named(&identity.tenant)?;
         // A token names its tenant only by name. One for a deleted tenant must not open the next.
-        let mut former = ledger.deleted_tenants().filter(|it| it.name == tenant.name);
-        Some((tenant.id, former.all(|it| identity.is_issued_since(it.deleted_at))))
+        let mut former = ledger.deleted_tenants().filter(|deleted| deleted.name == tenant.name);
+        Some((tenant.id, former.all(|deleted| identity.is_issued_since(deleted.deleted_at))))
     };
     let found = find(state, raft, look_up).await?;
     let (tenant, is_recent) = found.ok_or_else(|| refused(&"its tenant does not exist"))?;
@@ -493,7 +494,7 @@ async fn find<T>(
     }
     if !state.access.catch_up.is_current(raft) {
         let busy = |_| Problem::new(ProblemCode::Overloaded, "too many unknown API keys at once");
-        let _place = state.access.unknown_keys.try_acquire().map_err(busy)?;
+        let _position = state.access.unknown_keys.try_acquire().map_err(busy)?;
         if !state.access.catch_up.wait(raft).await {
             return Err(no_leader());
         }
@@ -544,9 +545,9 @@ pub(super) fn id_text(id: KeyId) -> String {
 }
 
 pub(super) fn parse_id(text: &str) -> Option<KeyId> {
-    let is_it =
+    let is_wanted =
         text.len() == 16 && text.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'));
-    is_it.then(|| u64::from_str_radix(text, 16).ok().map(KeyId)).flatten()
+    is_wanted.then(|| u64::from_str_radix(text, 16).ok().map(KeyId)).flatten()
 }
 
 fn key_id(text: &str) -> Option<KeyId> {
@@ -592,7 +593,8 @@ mod tests {
 
     #[test]
     fn a_key_has_one_form_and_another_secret_each_time() {
-        let (one, other) = (NewKey::random(), NewKey::random());
+        let one = NewKey::random();
+        let other = NewKey::random();
         assert_eq!(key_id(&one.text), Some(one.identity.id));
         assert_ne!(*one.text, *other.text);
         assert_eq!(one.text.len(), PREFIX.len() + 16 + 1 + 64);

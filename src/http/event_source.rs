@@ -41,7 +41,7 @@ pub(super) fn come_again(mut refusal: HttpResponse) -> HttpResponse {
     let status = std::mem::replace(refusal.status_mut(), StatusCode::OK).as_u16();
     let headers = refusal.headers_mut();
     let pause = headers.remove(RETRY_AFTER).next();
-    let seconds: u32 = pause.and_then(|it| it.to_str().ok()?.parse().ok()).unwrap_or(1);
+    let seconds: u32 = pause.and_then(|value| value.to_str().ok()?.parse().ok()).unwrap_or(1);
     headers.insert(CONTENT_TYPE, HeaderValue::from_static(EVENT_STREAM));
     headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
     // No empty line follows. By the HTML standard, it could clear the id of the last event.

@@ -224,7 +224,8 @@ mod tests {
 
     /// The exact page of a worker whose proofs have taken two seconds each.
     fn after_proofs(count: u32) -> String {
-        let (name, seconds) = (table::PROVER_DURATION.name, 2 * count);
+        let name = table::PROVER_DURATION.name;
+        let seconds = 2 * count;
         format!(
             "# TYPE {name} histogram\n\
              {name}_bucket{{circuit=\"a\",le=\"2.5\"}} {count}\n\

@@ -50,8 +50,8 @@ impl SentKeys {
 
     fn keep(&self, tenant: TenantId, verifier: &Arc<Verifier>) {
         let mut tenants = self.0.lock();
-        let place = tenants.iter().position(|own| own.tenant == tenant);
-        let own = place.and_then(|place| tenants.remove(place));
+        let position = tenants.iter().position(|own| own.tenant == tenant);
+        let own = position.and_then(|position| tenants.remove(position));
         let mut keys = own.map(|own| own.keys).unwrap_or_default();
         keys.retain(|known| known.points() != verifier.points());
         keys.push_back(Arc::clone(verifier));

@@ -72,7 +72,10 @@ impl AppState {
     pub(crate) async fn condition(&self) -> Result<Condition, TaskError> {
         let mut condition = self.tasks.condition().await?;
         let finding = self.circuits.finding();
-        condition.members.findings.extend(finding.map(|it| it.of(&condition.view.raft.node_id)));
+        condition
+            .members
+            .findings
+            .extend(finding.map(|finding| finding.of(&condition.view.raft.node_id)));
         Ok(condition)
     }
 
@@ -196,7 +199,7 @@ pub struct Limits {
     pub(super) answer_grace: Duration,
     /// The bytes of memory that the bodies of all requests share. The first [`BODY_FREE_BYTES`] of
     /// each body do not count.
-    pub(super) body_room: Shares,
+    pub(super) body_capacity: Shares,
     /// The requests in progress.
     pub(super) requests: Shares,
     /// Those of them that propose a command other than a submission.
@@ -237,14 +240,14 @@ impl Limits {
         request_timeout: Duration,
     ) -> Self {
         // A second tenant gets a quarter, which must be enough for its largest body.
-        let room = BODIES_BYTES_MAX.max(body_bytes_max.saturating_mul(4));
+        let capacity = BODIES_BYTES_MAX.max(body_bytes_max.saturating_mul(4));
         Self {
             body_bytes_max,
             witness_bytes_max: WITNESS_BYTES_MAX,
             wait_max,
             request_timeout,
             answer_grace: ANSWER_GRACE,
-            body_room: Shares::with_reserve(room / 2),
+            body_capacity: Shares::with_reserve(capacity / 2),
             requests: slots(REQUESTS_MAX),
             changes: slots(CHANGES_MAX),
             threads: CpuPool::fair("requests", cores().min(THREADS_MAX), QUEUE),
@@ -259,7 +262,7 @@ impl Limits {
     }
 
     /// Extends the grace time of answers by `more`.
-    pub fn with_patience(mut self, more: Duration) -> Self {
+    pub fn with_wait_limit(mut self, more: Duration) -> Self {
         self.answer_grace = self.answer_grace.saturating_add(more);
         self
     }

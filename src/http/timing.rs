@@ -138,9 +138,9 @@ impl Sight {
         if !self.is_paced() || limit.is_zero() {
             return read(limit).await;
         }
-        let answer = read(Duration::from_millis(round_up(millis(limit), TICK_MS))).await;
+        let response = read(Duration::from_millis(round_up(millis(limit), TICK_MS))).await;
         self.until_tick(state, task).await;
-        answer
+        response
     }
 }
 

@@ -31,7 +31,8 @@ impl Ledger {
         since: UnixMillis,
         until: UnixMillis,
     ) -> (Vec<&Task>, UnixMillis) {
-        let (mut ended, mut complete_since) = (Vec::new(), since);
+        let mut ended = Vec::new();
+        let mut complete_since = since;
         let first = |at| (at, TaskId(uuid::Uuid::nil()));
         let by_tenant = self.index.finished_by_tenant().into_iter();
         let own = by_tenant.filter_map(|finished| finished.by_tenant.get(&tenant?));

@@ -58,11 +58,13 @@ impl Ledger {
     /// together prove at once. Without workers nothing is known, because some may be starting.
     #[must_use]
     pub fn too_late(&self, arrival: Arrival, now: UnixMillis, slots: u64) -> Option<TooLate> {
-        let (Arrival { circuit, allowed_ms, .. }, now) = (arrival, now.max(self.meta.now));
+        let Arrival { circuit, allowed_ms, .. } = arrival;
+        let now = now.max(self.meta.now);
         let active = self.workers.values().filter(|worker| worker.state == WorkerState::Active);
         let active = Vec::from_iter(active);
         let needs = self.needs_for(arrival.tenant, circuit);
-        let own = Vec::from_iter(active.iter().copied().filter(|it| needs.suit(it, circuit)));
+        let own =
+            Vec::from_iter(active.iter().copied().filter(|worker| needs.suit(worker, circuit)));
         if slots == 0 || own.is_empty() {
             return None;
         }
@@ -81,13 +83,15 @@ impl Ledger {
     /// The time until the task would start.
     fn wait_of(&self, arrival: Arrival, pool: &Pool, now: UnixMillis) -> u64 {
         let usual_ms = |circuit| self.usual_proof_ms(circuit).unwrap_or(0);
-        let (slots, proof_ms) =
-            (pool.slots_of(pool.own.iter().copied()), usual_ms(arrival.circuit));
-        let (mut tasks, mut held_ms) = (arrival.on_their_way, 0);
+        let slots = pool.slots_of(pool.own.iter().copied());
+        let proof_ms = usual_ms(arrival.circuit);
+        let mut tasks = arrival.on_their_way;
+        let mut held_ms = 0;
         for (id, lease) in pool.own.iter().flat_map(|worker| self.leases_held_by(&worker.id)) {
             let spent_ms = lease.started_at.map_or(0, |at| now.0.saturating_sub(at.0));
             tasks += 1;
-            held_ms += self.task(id).map_or(0, |it| usual_ms(&it.circuit)).saturating_sub(spent_ms);
+            held_ms +=
+                self.task(id).map_or(0, |task| usual_ms(&task.circuit)).saturating_sub(spent_ms);
         }
         // The time of each tenant's queue if it had the workers alone, in microseconds.
         let alone_us = |tenant, count: u64, each_ms: u64, slots: u64| {
@@ -120,7 +124,8 @@ impl Ledger {
 fn ahead_in(queue: &BTreeSet<QueueKey>, now: UnixMillis) -> u64 {
     let rank = now.0.saturating_add(Policy::PRIORITY_HEAD_START_MS);
     // This counts from both ends at once, and stops at the shorter one.
-    let (mut front, mut back) = (queue.iter(), queue.iter().rev());
+    let mut front = queue.iter();
+    let mut back = queue.iter().rev();
     for counted in 0..queue.len() {
         if front.next().is_none_or(|key| key.rank > rank) {
             return counted as u64;

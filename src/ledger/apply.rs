@@ -13,7 +13,7 @@ use super::task::{
     AttemptEnd, AttemptRecord, FailureCause, FailureReason, Lease, Task, TaskState, TaskStatus,
     Timings,
 };
-use zkpnet_planted::{Failpoint, is_failpoint_enabled};
+use zkpnet_failpoints::{Failpoint, is_failpoint_enabled};
 
 /// How many returned attempts a task's record keeps. The limit stops the record from growing when a
 /// worker returns the same lease again and again.
@@ -294,7 +294,8 @@ impl Ledger {
         change: impl FnOnce(&mut Task),
     ) {
         let Some(task) = self.tasks.get_mut(&id) else { return };
-        let (was_open, before) = (task.is_open(), (task.status(), task.latest_attempt));
+        let was_open = task.is_open();
+        let before = (task.status(), task.latest_attempt);
         self.index.remove_state(task);
         change(task);
         self.index.insert_state(task, self.meta.now);
@@ -302,10 +303,12 @@ impl Ledger {
             self.history.note(task, self.meta.applied);
         }
         effects.touched.insert(RecordKey::Task(id));
-        let (has_ended, is_leased) = (was_open && !task.is_open(), before.1 != task.latest_attempt);
+        let has_ended = was_open && !task.is_open();
+        let is_leased = before.1 != task.latest_attempt;
         if has_ended {
             if self.versions.contains_key(&task.circuit) {
-                let (circuit, sequence) = (task.circuit.clone(), task.sequence);
+                let circuit = task.circuit.clone();
+                let sequence = task.sequence;
                 self.note_ended(&circuit, sequence, effects);
             }
             self.release_input(id, effects);

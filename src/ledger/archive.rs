@@ -12,7 +12,7 @@ use std::ops::Bound;
 
 impl Outbox {
     pub(super) fn enter(&mut self, position: u64, item: OutboxItem) -> bool {
-        self.places.insert(item.clone(), position).is_none()
+        self.positions.insert(item.clone(), position).is_none()
             && self.entries.insert(position, item).is_none()
     }
 }
@@ -53,7 +53,7 @@ impl Outbox {
     }
 
     fn withdraw(&mut self, item: &OutboxItem, effects: &mut Effects) {
-        if let Some(position) = self.places.remove(item) {
+        if let Some(position) = self.positions.remove(item) {
             self.entries.remove(&position);
             effects.touched.insert(RecordKey::Outbox(position));
         }
@@ -73,7 +73,7 @@ impl Ledger {
     pub(super) fn tell_archive_again(&mut self, item: OutboxItem, effects: &mut Effects) {
         let is_fresh = |position: &u64| effects.touched.contains(&RecordKey::Outbox(*position));
         if self.outbox.state.policy.is_some()
-            && !self.outbox.places.get(&item).is_some_and(is_fresh)
+            && !self.outbox.positions.get(&item).is_some_and(is_fresh)
         {
             self.outbox.append(item, effects);
             effects.events.push(Event::OutboxChanged);
@@ -84,20 +84,20 @@ impl Ledger {
     pub(super) fn may_forget_task(&self, finished: (UnixMillis, TaskId)) -> bool {
         let state = &self.outbox.state;
         state.policy.is_none()
-            || !self.outbox.places.contains_key(&OutboxItem::Task(finished.1))
+            || !self.outbox.positions.contains_key(&OutboxItem::Task(finished.1))
                 && state.backfill.is_none_or(|backfill| !backfill.covers(finished))
     }
 
     /// Like [`Self::may_forget_task`], for a lost worker.
     pub(super) fn may_forget_worker(&self, id: &WorkerId) -> bool {
         self.outbox.state.policy.is_none()
-            || !self.outbox.places.contains_key(&OutboxItem::Worker(id.clone()))
+            || !self.outbox.positions.contains_key(&OutboxItem::Worker(id.clone()))
     }
 
     /// Like [`Self::may_forget_task`], for a circuit.
     pub(super) fn may_forget_circuit(&self, id: &CircuitId) -> bool {
         self.outbox.state.policy.is_none()
-            || !self.outbox.places.contains_key(&OutboxItem::Circuit(id.clone()))
+            || !self.outbox.positions.contains_key(&OutboxItem::Circuit(id.clone()))
     }
 
     /// Removes the outbox entry of an item that the ledger deletes, and updates `newest_forgotten`.
@@ -190,7 +190,7 @@ impl Ledger {
             effects.touched.insert(RecordKey::Archive);
             let rest = outbox.entries.split_off(&(position + 1));
             for (position, item) in std::mem::replace(&mut outbox.entries, rest) {
-                self.outbox.places.remove(&item);
+                self.outbox.positions.remove(&item);
                 effects.touched.insert(RecordKey::Outbox(position));
                 if let OutboxItem::Task(id) = item {
                     self.note_received(id, effects);
@@ -205,7 +205,7 @@ impl Ledger {
         if self.outbox.state.policy.is_none() {
             for _ in 0..Policy::SWEEP_MAX {
                 let Some((position, item)) = self.outbox.entries.pop_first() else { return };
-                self.outbox.places.remove(&item);
+                self.outbox.positions.remove(&item);
                 effects.touched.insert(RecordKey::Outbox(position));
             }
             return;
@@ -219,7 +219,7 @@ impl Ledger {
             .take(Policy::SWEEP_MAX)
             .collect();
         for (_, id) in &due {
-            if !self.outbox.places.contains_key(&OutboxItem::Task(*id)) {
+            if !self.outbox.positions.contains_key(&OutboxItem::Task(*id)) {
                 self.outbox.append(OutboxItem::Task(*id), effects);
             }
         }
@@ -284,9 +284,9 @@ impl Ledger {
 
     /// Describes a contradiction between the outbox and the rest of the ledger, if there is one.
     pub(super) fn outbox_problem(&self) -> Option<&'static str> {
-        let Outbox { state, entries, places } = &self.outbox;
-        let is_inverse = places.len() == entries.len()
-            && entries.iter().all(|(position, item)| places.get(item) == Some(position));
+        let Outbox { state, entries, positions } = &self.outbox;
+        let is_inverse = positions.len() == entries.len()
+            && entries.iter().all(|(position, item)| positions.get(item) == Some(position));
         let is_known = |item: &OutboxItem| match item {
             OutboxItem::Task(id) => self.tasks.get(id).is_some_and(|task| !task.is_open()),
             OutboxItem::Circuit(id) => self.circuits.contains_key(id),

@@ -138,7 +138,7 @@ pub struct PreparationJob {
 impl PreparationJob {
     #[must_use]
     pub fn r1cs(&self) -> Option<Digest> {
-        Some(self.constraints).filter(|it| *it != self.key)
+        Some(self.constraints).filter(|digest| *digest != self.key)
     }
 }
 
@@ -245,8 +245,8 @@ impl BlobRecord {
             Self::KeyBytes(digest, _) => BlobKey::KeyBytes(*digest),
             Self::Lost(lost) => BlobKey::Lost(lost.id.digest),
             Self::Complete => BlobKey::Complete,
-            Self::Preparation(it) => BlobKey::Preparation(it.job.circuit.clone()),
-            Self::KeyCheck(it) => BlobKey::KeyCheck(it.circuit.clone()),
+            Self::Preparation(preparation) => BlobKey::Preparation(preparation.job.circuit.clone()),
+            Self::KeyCheck(preparation) => BlobKey::KeyCheck(preparation.circuit.clone()),
         }
     }
 }

@@ -85,13 +85,13 @@ impl BlobTable {
             | BlobRecord::Preparation(_)
             | BlobRecord::KeyCheck(_) => return,
         };
-        let place = (blob.key.purpose, blob.key.tenant);
-        let total = self.totals.entry(place).or_default();
+        let position = (blob.key.purpose, blob.key.tenant);
+        let total = self.totals.entry(position).or_default();
         change(&mut total.count, 1);
         change(&mut total.bytes, blob.bytes);
         change(&mut total.whole_bytes, if blob.is_streamed { 0 } else { blob.bytes });
         if total.count == 0 {
-            self.totals.remove(&place);
+            self.totals.remove(&position);
         }
     }
 

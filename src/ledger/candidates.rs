@@ -69,7 +69,7 @@ impl Candidate<'_> {
         !self.is_reserved && !self.member.is_on_trial
     }
 
-    pub(super) fn has_room(&self) -> bool {
+    pub(super) fn has_capacity(&self) -> bool {
         self.leases < u64::from(self.record.capacity)
             && !(self.member.is_on_trial && self.leases > 0)
             && !self.is_reserved
@@ -84,13 +84,13 @@ impl Candidate<'_> {
     }
 
     /// `place` is the candidate's place in the order of names.
-    fn cost(&self, circuit: &CircuitId, prefers_gpu: bool, place: usize) -> Cost {
+    fn cost(&self, circuit: &CircuitId, prefers_gpu: bool, position: usize) -> Cost {
         Cost {
             is_busy: !self.has_free_slot(),
             is_other_kind: self.member.has_gpu != prefers_gpu,
             lacks_key: !self.member.held_keys.contains(circuit),
             load_per_mille: self.leases * 1000 / self.slots(),
-            place,
+            position,
         }
     }
 }
@@ -104,7 +104,7 @@ struct Cost {
     lacks_key: bool,
     load_per_mille: u64,
     /// The name breaks ties, so that equal states give equal placements.
-    place: usize,
+    position: usize,
 }
 
 /// How many attempts of this worker at the task ended without a proof, except by a recall.
@@ -125,9 +125,9 @@ pub(super) struct Candidates<'a> {
     /// Only the workers of this side get tasks. The others still count as workers for a task.
     pub(super) side: Side,
     /// The places of those that had room at the beginning of the round.
-    with_room: Vec<usize>,
+    with_capacity: Vec<usize>,
     /// How many have room now.
-    room: usize,
+    capacity: usize,
     /// The slots of all candidates.
     slots: u64,
     /// By circuit and witness program. For restricted workers, also by tenant.
@@ -152,8 +152,8 @@ struct Eligible {
 }
 
 impl<'a> Candidates<'a> {
-    pub(super) const fn have_room(&self) -> bool {
-        self.room > 0
+    pub(super) const fn have_capacity(&self) -> bool {
+        self.capacity > 0
     }
 
     pub(super) fn may_be_claimed(&self) -> bool {
@@ -162,10 +162,10 @@ impl<'a> Candidates<'a> {
 
     /// Begins to give tasks to the workers of this side.
     pub(super) fn turn_to(&mut self, side: Side) {
-        let is_open = |candidate: &Candidate| candidate.side == side && candidate.has_room();
-        let with_room = self.all.iter().enumerate().filter(|(_, candidate)| is_open(candidate));
-        self.with_room = with_room.map(|(place, _)| place).collect();
-        self.room = self.with_room.len();
+        let is_open = |candidate: &Candidate| candidate.side == side && candidate.has_capacity();
+        let with_capacity = self.all.iter().enumerate().filter(|(_, candidate)| is_open(candidate));
+        self.with_capacity = with_capacity.map(|(position, _)| position).collect();
+        self.capacity = self.with_capacity.len();
         self.side = side;
         self.waiting = 0;
         self.may_repeat = false;
@@ -177,7 +177,8 @@ impl<'a> Candidates<'a> {
         let ledger = self.ledger;
         let restricted = self.all.iter().filter(|candidate| candidate.side == Side::Restricted);
         let clients = restricted.flat_map(|candidate| {
-            let may_get = |id: &TenantId| candidate.has_room() || ledger.usage(*id).running == 0;
+            let may_get =
+                |id: &TenantId| candidate.has_capacity() || ledger.usage(*id).running == 0;
             ledger.clients_of(&candidate.member.worker).filter(may_get)
         });
         clients.filter(|tenant| ledger.usage(*tenant).open_tasks > 0).collect()
@@ -186,9 +187,10 @@ impl<'a> Candidates<'a> {
     /// Counts the waiting tasks, for a round of at most `limit` leases. It only matters whether
     /// more are left than there are slots, so the count stops when that is certain.
     pub(super) fn count_waiting(&mut self, limit: usize) {
-        let room = self.with_room.iter().filter_map(|place| self.all.get(*place));
-        let room: u64 = room.map(|it| u64::from(it.record.capacity) - it.leases).sum();
-        let enough = self.slots + room.min(limit as u64);
+        let capacity = self.with_capacity.iter().filter_map(|position| self.all.get(*position));
+        let capacity: u64 =
+            capacity.map(|candidate| u64::from(candidate.record.capacity) - candidate.leases).sum();
+        let enough = self.slots + capacity.min(limit as u64);
         let ledger = self.ledger;
         let with_key = ledger.index.ready.iter().filter(|(id, _)| ledger.circuits.contains_key(id));
         for tasks in with_key.flat_map(|(_, sets)| sets.values()) {
@@ -202,28 +204,29 @@ impl<'a> Candidates<'a> {
     /// Counts another lease of the candidate at this place.
     pub(super) fn lease_to(
         &mut self,
-        place: usize,
+        position: usize,
         circuit: &CircuitId,
     ) -> Option<&'a FleetMember> {
-        let candidate = self.all.get_mut(place)?;
+        let candidate = self.all.get_mut(position)?;
         candidate.leases += 1;
         candidate.trials.extend(candidate.member.pauses.get_key_value(circuit).map(|(id, _)| id));
         candidate.placed_ms.push(self.ledger.shares.expected_ms(circuit));
-        self.room -= usize::from(!candidate.has_room());
+        self.capacity -= usize::from(!candidate.has_capacity());
         self.waiting = self.waiting.saturating_sub(1);
         Some(candidate.member)
     }
 
     /// Gives the candidate at this place no more tasks in this round.
-    pub(super) fn reserve(&mut self, place: usize) {
-        if let Some(candidate) = self.all.get_mut(place) {
-            self.room -= usize::from(candidate.has_room());
+    pub(super) fn reserve(&mut self, position: usize) {
+        if let Some(candidate) = self.all.get_mut(position) {
+            self.capacity -= usize::from(candidate.has_capacity());
             candidate.is_reserved = true;
         }
     }
 
     pub(super) fn named(&self, worker: &WorkerId) -> Option<&Candidate<'a>> {
-        self.all.get(self.all.binary_search_by(|it| it.member.worker.cmp(worker)).ok()?)
+        self.all
+            .get(self.all.binary_search_by(|candidate| candidate.member.worker.cmp(worker)).ok()?)
     }
 
     /// What a worker needs for the task, or else for a usual task of the circuit.
@@ -233,14 +236,18 @@ impl<'a> Candidates<'a> {
 
     /// The places of the candidates that this task may wait for.
     pub(super) fn claimable(&self, task: &Task) -> impl Iterator<Item = usize> {
-        let (circuit, needed) = (&task.circuit, self.ledger.needs_of_task(task));
-        let is_claimable = move |it: &Candidate| {
-            it.side == self.side
-                && it.may_be_claimed()
-                && !it.member.pauses.contains_key(circuit)
-                && it.can_prove(circuit, needed)
+        let circuit = &task.circuit;
+        let needed = self.ledger.needs_of_task(task);
+        let is_claimable = move |candidate: &Candidate| {
+            candidate.side == self.side
+                && candidate.may_be_claimed()
+                && !candidate.member.pauses.contains_key(circuit)
+                && candidate.can_prove(circuit, needed)
         };
-        self.all.iter().enumerate().filter_map(move |(place, it)| is_claimable(it).then_some(place))
+        self.all
+            .iter()
+            .enumerate()
+            .filter_map(move |(position, candidate)| is_claimable(candidate).then_some(position))
     }
 
     /// All candidates that can prove the circuit, and its task if there is one.
@@ -268,7 +275,7 @@ impl<'a> Candidates<'a> {
     /// Otherwise one task that cannot be proved would keep the worker from all others, after every
     /// pause. On a circuit's trial, such a task waits only for untried tasks of that circuit.
     pub(super) fn best(&mut self, circuit: &'a CircuitId, task: Option<&Task>) -> Option<usize> {
-        if !self.have_room() {
+        if !self.have_capacity() {
             return None;
         }
         let tenant = task.map(|task| task.tenant).filter(|_| self.side == Side::Restricted);
@@ -298,14 +305,15 @@ impl<'a> Candidates<'a> {
 
     fn sort(&self, circuit: &CircuitId, needed: Needs) -> Eligible {
         let prefers_gpu = self.have_gpus && self.ledger.prefers_gpu(circuit);
-        let cost = |place: &usize| {
-            let candidate = self.all.get(*place).filter(|it| it.can_prove(circuit, needed))?;
-            Some(Reverse(candidate.cost(circuit, prefers_gpu, *place)))
+        let cost = |position: &usize| {
+            let candidate =
+                self.all.get(*position).filter(|candidate| candidate.can_prove(circuit, needed))?;
+            Some(Reverse(candidate.cost(circuit, prefers_gpu, *position)))
         };
         Eligible {
             slots: None,
             prefers_gpu,
-            queue: self.with_room.iter().filter_map(cost).collect(),
+            queue: self.with_capacity.iter().filter_map(cost).collect(),
         }
     }
 
@@ -338,8 +346,8 @@ impl<'a> Candidates<'a> {
         let mut passed = Vec::new();
         let best = loop {
             let Some(Reverse(cost)) = eligible.queue.pop() else { break None };
-            let Some(candidate) = self.all.get(cost.place) else { break None };
-            let may_take = candidate.has_room()
+            let Some(candidate) = self.all.get(cost.position) else { break None };
+            let may_take = candidate.has_capacity()
                 && !candidate.trials.contains(&circuit)
                 && (candidate.has_free_slot()
                     || self.are_others_busy(candidate, eligible, circuit, task));
@@ -347,7 +355,7 @@ impl<'a> Candidates<'a> {
                 // It does not become possible in this round, because fewer and fewer tasks wait.
                 continue;
             }
-            let current = candidate.cost(circuit, eligible.prefers_gpu, cost.place);
+            let current = candidate.cost(circuit, eligible.prefers_gpu, cost.position);
             if current != cost {
                 eligible.queue.push(Reverse(current));
                 continue;
@@ -361,7 +369,7 @@ impl<'a> Candidates<'a> {
             };
             let may_try = self.may_repeat || failed == 0 || !tried.is_some_and(yields);
             if may_try && failed == fewest {
-                break Some(cost.place);
+                break Some(cost.position);
             }
         };
         eligible.queue.extend(passed);
@@ -371,8 +379,10 @@ impl<'a> Candidates<'a> {
     /// Whether a task without attempts follows closely in this task's queue.
     fn has_untried(&self, task: &Task) -> bool {
         let queue = self.ledger.index.ready_with(task).into_iter();
-        let next = queue.flat_map(|it| it.range(QueueKey::from_task(task)..)).take(UNTRIED_WITHIN);
-        next.filter_map(|key| self.ledger.task(key.task)).any(|it| it.attempts.is_empty())
+        let next =
+            queue.flat_map(|keys| keys.range(QueueKey::from_task(task)..)).take(UNTRIED_WITHIN);
+        next.filter_map(|key| self.ledger.task(key.task))
+            .any(|next_task| next_task.attempts.is_empty())
     }
 
     /// How often the task has failed on the suited worker that failed it the least often.
@@ -395,8 +405,10 @@ impl Ledger {
         members.sort_by_key(|member| (&member.worker, member.incarnation));
         // A worker that is listed twice still has its capacity only once.
         members.dedup_by_key(|member| (&member.worker, member.incarnation));
-        let (mut records, mut leased) = (self.workers.iter(), self.index.leased.iter());
-        let (mut record, mut held) = (records.next(), leased.next());
+        let mut records = self.workers.iter();
+        let mut leased = self.index.leased.iter();
+        let mut record = records.next();
+        let mut held = leased.next();
         let mut all = Vec::with_capacity(members.len());
         for member in members {
             let leases = find(&mut leased, &mut held, &member.worker);
@@ -417,8 +429,8 @@ impl Ledger {
         }
         let mut candidates = Candidates {
             side: Side::Shared,
-            room: 0,
-            with_room: Vec::new(),
+            capacity: 0,
+            with_capacity: Vec::new(),
             slots: all.iter().map(Candidate::slots).sum(),
             have_gpus: all.iter().any(|candidate| candidate.member.has_gpu),
             all,

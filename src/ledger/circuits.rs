@@ -160,7 +160,8 @@ impl Ledger {
         new: &CircuitId,
         limit: usize,
     ) -> Result<(), Rejection> {
-        let (mut all, mut of_tenant) = (0, 0);
+        let mut all = 0;
+        let mut of_tenant = 0;
         for id in known {
             all += 1;
             of_tenant += u64::from(id.tenant() == new.tenant());
@@ -172,9 +173,9 @@ impl Ledger {
     }
 
     pub(super) fn keep_former(&mut self, circuit: Circuit, effects: &mut Effects) {
-        let place = circuit.place_of_former();
-        effects.touched.insert(RecordKey::FormerKey(place));
-        self.former_keys.insert(place, circuit);
+        let position = circuit.position_of_former();
+        effects.touched.insert(RecordKey::FormerKey(position));
+        self.former_keys.insert(position, circuit);
     }
 
     pub(super) fn put_in_force(&mut self, circuit: &Circuit, effects: &mut Effects) {

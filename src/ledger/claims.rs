@@ -34,7 +34,7 @@ pub struct Recall {
 }
 
 /// What to do for a quiet tenant's task. The numbers are places of candidates.
-pub(super) enum Claim {
+pub(super) enum WorkerClaim {
     Lease(usize),
     /// The task stays in the queue, and the worker gets no other task. The next round decides
     /// again, so a wrong estimate does not leave the task behind a long proof.
@@ -79,32 +79,33 @@ impl Ledger {
         candidates: &Candidates,
         best: Option<usize>,
         clock_ms: u64,
-    ) -> Option<Claim> {
-        let is_soon = |place: &usize| {
-            let line = candidates.all.get(*place).map(|it| self.line(it, clock_ms));
+    ) -> Option<WorkerClaim> {
+        let is_soon = |position: &usize| {
+            let line =
+                candidates.all.get(*position).map(|candidate| self.line(candidate, clock_ms));
             line.is_some_and(|line| line.wait_ms(|_, _| false) <= SHORT_WAIT_MS)
         };
-        if let Some(place) = best.filter(is_soon) {
-            return Some(Claim::Lease(place));
+        if let Some(position) = best.filter(is_soon) {
+            return Some(WorkerClaim::Lease(position));
         }
         let used_ms = self.shares.used_ms(task.tenant, candidates.side, clock_ms);
-        let offer = |place: usize| {
-            let candidate = candidates.all.get(place)?;
+        let offer = |position: usize| {
+            let candidate = candidates.all.get(position)?;
             let (wait_ms, recalls) = self.make_way(&self.line(candidate, clock_ms), used_ms);
             // Loading a key is assumed to take as long as a proof.
             let is_loaded = candidate.member.held_keys.contains(&task.circuit);
             let load_ms = if is_loaded { 0 } else { self.shares.expected_ms(&task.circuit) };
-            Some(((wait_ms + load_ms, recalls.len(), place), wait_ms, recalls, candidate))
+            Some(((wait_ms + load_ms, recalls.len(), position), wait_ms, recalls, candidate))
         };
         let compared = candidates.claimable(task).take(COMPARED_MAX).chain(best);
-        let ((_, _, place), wait_ms, recalls, candidate) =
+        let ((_, _, position), wait_ms, recalls, candidate) =
             compared.filter_map(offer).min_by_key(|(rank, ..)| *rank)?;
         // A reserved slot is idle until its lease is committed. Only a long wait is worth that.
         let is_near = wait_ms < UNKNOWN_MS || candidate.has_free_slot();
-        Some(if recalls.is_empty() && is_near && candidate.has_room() {
-            Claim::Lease(place)
+        Some(if recalls.is_empty() && is_near && candidate.has_capacity() {
+            WorkerClaim::Lease(position)
         } else {
-            Claim::Reserve(place, recalls)
+            WorkerClaim::Reserve(position, recalls)
         })
     }
 
@@ -112,7 +113,8 @@ impl Ledger {
     /// granted together with its submission, without a claim.
     pub(super) fn recalls_for_held(&self, candidates: &Candidates, clock_ms: u64) -> Vec<Recall> {
         let recalls = |id: TaskId| {
-            let (own, lease) = (self.shares.charge(id)?, self.task(id)?.lease()?);
+            let own = self.shares.charge(id)?;
+            let lease = self.task(id)?.lease()?;
             let mut line = self.line(candidates.named(&lease.worker)?, clock_ms);
             line.queued.retain(|(_, charge, _)| charge.order < own.order);
             Some(self.make_way(&line, own.used_before_ms).1)
@@ -128,7 +130,8 @@ impl Ledger {
     /// How long a quiet tenant that has used this much waits in the line, and the recalls for that.
     fn make_way(&self, line: &Line, used_ms: u64) -> (u64, Vec<Recall>) {
         let is_recalled = |id, charge: &Charge| self.is_recallable(id, charge, used_ms);
-        let (wait_ms, shortest_ms) = (line.wait_ms(|_, _| false), line.wait_ms(is_recalled));
+        let wait_ms = line.wait_ms(|_, _| false);
+        let shortest_ms = line.wait_ms(is_recalled);
         if wait_ms <= shortest_ms + SHORT_WAIT_MS {
             return (wait_ms, Vec::new());
         }
@@ -152,7 +155,8 @@ impl Ledger {
         held.sort_by_key(|(_, charge)| (charge.started_ms.is_none(), charge.order));
         let is_proving = held.first().is_some_and(|(_, charge)| charge.started_ms.is_some());
         let mut slots = usize::try_from(candidate.slots()).unwrap_or(1);
-        let (mut free_in_ms, mut queued) = (Vec::new(), Vec::new());
+        let mut free_in_ms = Vec::new();
+        let mut queued = Vec::new();
         for (task, charge) in held {
             let usual_ms = self.shares.usual_ms(&task.circuit);
             if charge.started_ms.is_none() {

@@ -17,7 +17,7 @@ use super::record::{
 };
 use super::restriction::Restriction;
 use super::rules::RulesVersion;
-use super::task::{Checked, Effort, FailureCause, InputTag, Priority};
+use super::task::{Checked, FailureCause, InputTag, Priority, ResourceUsage};
 use super::version_name::VersionName;
 use super::webhooks::WebhookCommand;
 use serde::{Deserialize, Serialize};
@@ -321,10 +321,10 @@ impl Command {
 
     /// Adds a measurement to a command with which a worker ends its attempt.
     #[must_use]
-    pub fn with_effort(self, effort: Option<Effort>) -> Self {
-        let Some(effort) = effort else { return self };
+    pub fn with_resource_usage(self, resource_usage: Option<ResourceUsage>) -> Self {
+        let Some(resource_usage) = resource_usage else { return self };
         let report = |task, attempt, worker, end, at| {
-            Self::Report(Box::new(AttemptReport { task, attempt, worker, end, effort, at }))
+            Self::Report(Box::new(AttemptReport { task, attempt, worker, end, resource_usage, at }))
         };
         match self {
             Self::CompleteTask { task, attempt, worker, result, at } => {
@@ -362,7 +362,7 @@ pub struct AttemptReport {
     pub attempt: Attempt,
     pub worker: WorkerId,
     pub end: Reported,
-    pub effort: Effort,
+    pub resource_usage: ResourceUsage,
     pub at: UnixMillis,
 }
 
@@ -383,7 +383,7 @@ pub enum Reported {
 
 impl AttemptReport {
     /// The command that does the same, but charges nothing.
-    pub fn without_effort(&self) -> Command {
+    pub fn without_resource_usage(&self) -> Command {
         let Self { task, attempt, worker, end, at, .. } = self.clone();
         match end {
             Reported::Proof(result) => Command::CompleteTask { task, attempt, worker, result, at },

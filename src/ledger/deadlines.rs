@@ -60,7 +60,8 @@ impl Ledger {
         worker: Option<&FleetMember>,
         now: UnixMillis,
     ) -> Option<(u64, TimeNeeded)> {
-        let (deadline, now) = (task.deadline?, now.max(self.meta.now));
+        let deadline = task.deadline?;
+        let now = now.max(self.meta.now);
         let allowed_ms = deadline.0.saturating_sub(task.created_at.0);
         let needed = self.time_needed(&task.circuit, worker, allowed_ms, now);
         Some((deadline.0.saturating_sub(now.0), needed))
@@ -86,7 +87,8 @@ impl Ledger {
     /// one will.
     #[must_use]
     pub fn late_leases(&self, now: UnixMillis) -> (Vec<Recall>, Option<UnixMillis>) {
-        let (mut late, mut next) = (Vec::new(), None::<UnixMillis>);
+        let mut late = Vec::new();
+        let mut next = None::<UnixMillis>;
         if self.index.deadlines.is_empty() {
             return (late, next);
         }
@@ -155,7 +157,8 @@ impl<'a> Lateness<'a> {
         if candidate.has_free_slot() {
             return 0;
         }
-        let (worker, placed) = (&candidate.member.worker, candidate.placed_ms.len());
+        let worker = &candidate.member.worker;
+        let placed = candidate.placed_ms.len();
         let known = self.wait.filter(|(of, count, _)| (*of, *count) == (worker, placed));
         let wait = known.unwrap_or_else(|| {
             (worker, placed, self.ledger.wait_at(candidate, self.ledger.share_clock_ms(self.now)))

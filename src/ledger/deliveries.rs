@@ -154,7 +154,8 @@ impl Ledger {
     /// Creates the messages about a task that has just ended.
     pub(super) fn tell_webhooks(&mut self, id: TaskId, effects: &mut Effects) {
         let Some(task) = self.tasks.get(&id) else { return };
-        let (tenant, status) = (task.tenant, task.status());
+        let tenant = task.tenant;
+        let status = task.status();
         let is_wanted = |webhook: &&Webhook| {
             !webhook.is_disabled
                 && webhook.events.contains(&status)
@@ -179,7 +180,8 @@ impl Ledger {
 
     /// Whether another message to the tenant's webhooks may wait.
     fn check_pending(&self, tenant: TenantId) -> Result<(), Rejection> {
-        let (index, limit) = (&self.index.deliveries, Delivery::PENDING_MAX);
+        let index = &self.index.deliveries;
+        let limit = Delivery::PENDING_MAX;
         if index.pending_count >= limit && !self.is_within_share(index.pending_of(tenant), limit) {
             return Err(Rejection::LimitReached { what: LimitedResource::Deliveries, limit });
         }
@@ -215,7 +217,8 @@ impl Ledger {
     /// Notes an attempt. Another leader may have noted the same one already. Messages to a removed
     /// webhook stay as they are until a sweep deletes them.
     fn note_sent(&mut self, report: &SendReport, effects: &mut Effects) {
-        let (now, id) = (self.meta.now, report.delivery);
+        let now = self.meta.now;
+        let id = report.delivery;
         if !self.webhooks.contains_key(&(id.tenant, id.webhook)) {
             return;
         }
@@ -293,7 +296,7 @@ impl Ledger {
         }
         for webhook in self.webhooks.values_mut() {
             earlier(&mut webhook.created_at);
-            for end in webhook.secrets.iter_mut().filter_map(|it| it.valid_until.as_mut()) {
+            for end in webhook.secrets.iter_mut().filter_map(|secret| secret.valid_until.as_mut()) {
                 *end = (*end).min(to.plus(Webhook::OVERLAP_MS));
             }
             effects.touched.insert(RecordKey::Webhook(webhook.tenant, webhook.id));

@@ -137,7 +137,9 @@ impl<'a> FairQueue<'a> {
     }
 
     fn tenant(&mut self, id: TenantId) -> &mut TenantQueue<'a> {
-        let (ledger, clock_ms, unsorted) = (self.ledger, self.clock_ms, &mut self.unsorted);
+        let ledger = self.ledger;
+        let clock_ms = self.clock_ms;
+        let unsorted = &mut self.unsorted;
         let side = self.side;
         self.tenants.entry(id).or_insert_with(|| {
             let mut tenant = TenantQueue {
@@ -148,7 +150,9 @@ impl<'a> FairQueue<'a> {
                 ..TenantQueue::default()
             };
             let has_key = move |head: &QueueKey| {
-                ledger.task(head.task).is_some_and(|it| ledger.circuits.contains_key(&it.circuit))
+                ledger
+                    .task(head.task)
+                    .is_some_and(|task| ledger.circuits.contains_key(&task.circuit))
             };
             tenant.add(ledger.index.heads.get(&id).into_iter().flatten().copied().filter(has_key));
             unsorted.push(id);
@@ -199,7 +203,9 @@ impl<'a> FairQueue<'a> {
         let is_skipped = |(circuit, sets): (&'a CircuitId, &Ready)| {
             // Only a user's circuit has programs, and only the others have many tenants.
             let count = if circuit.conventions().has_files { sets.len() } else { 1 };
-            sets.keys().take(count).all(|(_, it)| self.skipped.contains(&(circuit, *it, None)))
+            sets.keys()
+                .take(count)
+                .all(|(_, needs)| self.skipped.contains(&(circuit, *needs, None)))
         };
         let ready = &self.ledger.index.ready;
         if self.skipped.len() >= ready.len() && ready.iter().all(is_skipped) {
@@ -234,8 +240,10 @@ impl<'a> FairQueue<'a> {
                 Some(Reverse((tenant.used_ms, *first, id)))
             };
             self.turns.extend(self.unsorted.drain(..).filter_map(turn));
-            let (first, may_examine) = (self.turns.peek(), self.tenants.len() < self.examined_max);
-            let may_be_next = |turn: &&Turn| may_examine && first.is_none_or(|it| **turn < it.0);
+            let first = self.turns.peek();
+            let may_examine = self.tenants.len() < self.examined_max;
+            let may_be_next =
+                |turn: &&Turn| may_examine && first.is_none_or(|first| **turn < first.0);
             let Some((_, _, id)) = self.unexamined.next_if(may_be_next) else { break };
             self.tenant(*id);
         }

@@ -91,9 +91,9 @@ impl History {
 
     /// Whether the order has exactly the places of tasks that exist.
     pub(super) fn fits(&self, tasks: &BTreeMap<TaskId, Box<Task>>) -> bool {
-        let places = || tasks.values().filter_map(|task| Some((task, task.latest_change()?)));
-        places().count() == self.by_tenant.len()
-            && places()
+        let positions = || tasks.values().filter_map(|task| Some((task, task.latest_change()?)));
+        positions().count() == self.by_tenant.len()
+            && positions()
                 .all(|(task, change)| self.by_tenant.get(&(task.tenant, change)) == Some(&task.id))
     }
 }

@@ -401,8 +401,8 @@ impl Indices {
 
     /// Adds a pending task whose back-off has ended.
     pub(super) fn insert_ready(&mut self, task: &Task) {
-        let (key, ready) =
-            (QueueKey::from_task(task), self.ready.entry(task.circuit.clone()).or_default());
+        let key = QueueKey::from_task(task);
+        let ready = self.ready.entry(task.circuit.clone()).or_default();
         let tasks = ready.entry((task.tenant, task.program)).or_default();
         let head = tasks.first().copied();
         tasks.insert(key);
@@ -417,7 +417,8 @@ impl Indices {
 
     /// Removes a pending task, if it is ready.
     fn remove_ready(&mut self, task: &Task) {
-        let (key, group) = (QueueKey::from_task(task), (task.tenant, task.program));
+        let key = QueueKey::from_task(task);
+        let group = (task.tenant, task.program);
         let Some(ready) = self.ready.get_mut(&task.circuit) else { return };
         remove_from_set(ready, &group, &key);
         if let Some(head) = ready.get(&group).and_then(BTreeSet::first) {

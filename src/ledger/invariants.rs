@@ -119,7 +119,7 @@ impl Ledger {
         if !self.blobs.key_checks().all(|check| self.is_current(check)) {
             return Err(InvariantViolation::Identity("a check belongs to no current key"));
         }
-        if !self.preparations().all(|it| self.has_files_of(&it.job)) {
+        if !self.preparations().all(|preparation| self.has_files_of(&preparation.job)) {
             return Err(InvariantViolation::Identity("a preparation belongs to no current key"));
         }
         if !self.sign_outs.keys().all(|id| self.api_keys.contains_key(id)) {

@@ -41,7 +41,7 @@ impl Ledger {
     /// The tenant's tasks that were deleted, although the archive may still have them.
     pub fn being_deleted(&self, tenant: TenantId) -> impl Iterator<Item = TaskId> {
         let item = |id| OutboxItem::DeletedTask(tenant, TaskId(id));
-        let items = self.outbox.places.range(item(Uuid::nil())..=item(Uuid::max()));
+        let items = self.outbox.positions.range(item(Uuid::nil())..=item(Uuid::max()));
         items.filter_map(|(item, _)| match item {
             OutboxItem::DeletedTask(_, id) => Some(*id),
             _ => None,
@@ -76,7 +76,7 @@ impl Ledger {
         if labels.is_empty() {
             return Err(Rejection::Malformed("a job has a label".into()));
         }
-        self.check_room_for_deletions()?;
+        self.check_capacity_for_deletions()?;
         let mut deleted = 0;
         for &id in tasks {
             let is_left = match self.task(id) {
@@ -97,7 +97,7 @@ impl Ledger {
     }
 
     /// Each deletion waits for the archive. A full backlog would stop all tenants' submissions.
-    fn check_room_for_deletions(&self) -> Result<(), Rejection> {
+    fn check_capacity_for_deletions(&self) -> Result<(), Rejection> {
         let archive = self.archive();
         match archive.policy.map(|policy| policy.backlog_max / 2) {
             Some(limit) if archive.lag > limit => {

@@ -146,9 +146,9 @@ impl Ledger {
         }
         let used: BTreeSet<Digest> =
             self.blobs_in_use(Some(tenant)).map(|blob| blob.id.digest).collect();
-        let takes_room = |kept: &KeptVersion| kept.digests().any(|file| !used.contains(&file));
+        let takes_space = |kept: &KeptVersion| kept.digests().any(|file| !used.contains(&file));
         while self.stored_bytes(tenant) > quota
-            && let Some(next) = self.least_useful(tenant, &takes_room)
+            && let Some(next) = self.least_useful(tenant, &takes_space)
         {
             self.displace(next, effects);
         }

@@ -39,7 +39,7 @@ impl Ledger {
         effects: &mut Effects,
     ) -> Decision {
         require(self.rules.records_key_checks())?;
-        let fits = report.remark.as_ref().is_none_or(|it| it.len() <= REMARK_BYTES_MAX);
+        let fits = report.remark.as_ref().is_none_or(|remark| remark.len() <= REMARK_BYTES_MAX);
         let key = change.key().filter(|_| fits);
         let key = key.ok_or_else(|| Rejection::Malformed("this is no check of a key".into()))?;
         match change {
@@ -51,7 +51,7 @@ impl Ledger {
         // A new version may just have come with the wrong `.ptau`, which says nothing of its key.
         let is_refuted = report.remark.is_some() && matches!(change, KeyChange::Relabel(_));
         if is_refuted || &*key.key_origin == Circuit::DEV {
-            let is_same = |kept: &Circuit| kept.place_of_former() == key.place_of_former();
+            let is_same = |kept: &Circuit| kept.position_of_former() == key.position_of_former();
             self.lower_kept(&is_same, &key.key_origin, report.remark.as_deref(), effects);
         }
         self.record_check(key, report.clone(), effects);
@@ -76,23 +76,23 @@ impl Ledger {
         report: &KeyReport,
         effects: &mut Effects,
     ) -> Decision {
-        let is_it = |it: &Circuit| {
-            (&it.id, it.proving_key, it.constraint_digest)
+        let is_wanted = |other: &Circuit| {
+            (&other.id, other.proving_key, other.constraint_digest)
                 == (&key.id, key.proving_key, key.constraint_digest)
         };
-        if !is_it(self.circuits.get(&key.id).ok_or(Rejection::CircuitUnknown)?) {
+        if !is_wanted(self.circuits.get(&key.id).ok_or(Rejection::CircuitUnknown)?) {
             return Err(Rejection::CircuitConflict);
         }
-        self.relabel(&is_it, &key.key_origin, effects);
+        self.relabel(&is_wanted, &key.key_origin, effects);
         // No check reaches a former key, but it still verifies proofs by its digest.
-        for (place, former) in &mut self.former_keys {
+        for (position, former) in &mut self.former_keys {
             if report.remark.is_some()
                 && (former.id.tenant(), former.verifying_key)
                     == (key.id.tenant(), key.verifying_key)
                 && &*former.key_origin != Circuit::DEV
             {
                 former.key_origin.clone_from(&key.key_origin);
-                effects.touched.insert(RecordKey::FormerKey(*place));
+                effects.touched.insert(RecordKey::FormerKey(*position));
             }
         }
         Ok(Reply::Done)
@@ -109,17 +109,22 @@ impl Ledger {
     }
 
     /// Changes the origin of keys, wherever they are kept.
-    fn relabel(&mut self, is_it: &dyn Fn(&Circuit) -> bool, origin: &str, effects: &mut Effects) {
+    fn relabel(
+        &mut self,
+        is_wanted: &dyn Fn(&Circuit) -> bool,
+        origin: &str,
+        effects: &mut Effects,
+    ) {
         let change = |key: &mut Circuit| {
-            let is_changed = is_it(key) && &*key.key_origin != origin;
+            let is_changed = is_wanted(key) && &*key.key_origin != origin;
             if is_changed {
                 key.key_origin = origin.into();
             }
             is_changed
         };
-        for (place, key) in &mut self.former_keys {
+        for (position, key) in &mut self.former_keys {
             if change(key) {
-                effects.touched.insert(RecordKey::FormerKey(*place));
+                effects.touched.insert(RecordKey::FormerKey(*position));
             }
         }
         for version in self.versions.values_mut().flat_map(BTreeMap::values_mut) {

@@ -35,9 +35,9 @@ impl Labels {
         if self.0.len() >= Self::COUNT_MAX {
             return Err("a task has at most 16 labels");
         }
-        let place = self.0.binary_search_by(|(other, _)| (**other).cmp(name));
-        let place = place.err().ok_or("occurs twice")?;
-        self.0.insert(place, (name.into(), value.into()));
+        let position = self.0.binary_search_by(|(other, _)| (**other).cmp(name));
+        let position = position.err().ok_or("occurs twice")?;
+        self.0.insert(position, (name.into(), value.into()));
         Ok(())
     }
 
@@ -93,7 +93,8 @@ mod tests {
         let mut labels = Labels::default();
         labels.insert("order", &"é".repeat(200)).unwrap();
         labels.insert("A-z_0.9", "").unwrap();
-        let (long, name) = ("é".repeat(201), "n".repeat(41));
+        let long = "é".repeat(201);
+        let name = "n".repeat(41);
         for (name, value) in [
             ("", "v"),
             (name.as_str(), "v"),

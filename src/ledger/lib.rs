@@ -26,6 +26,7 @@ mod blob_records;
 mod blob_table;
 mod caller;
 mod candidates;
+mod capacity;
 mod circuit_fields;
 mod circuits;
 mod claims;
@@ -34,9 +35,7 @@ mod conventions;
 mod deadlines;
 mod deleted;
 mod deliveries;
-mod departures;
 mod digest;
-mod effort;
 mod eta;
 mod fair_queue;
 mod filter;
@@ -65,15 +64,16 @@ mod programs;
 mod query;
 mod record;
 mod replays;
+mod resource_usage;
 mod restore;
 mod restricted;
 mod restriction;
 mod retry;
 mod revisions;
 mod rollback;
-mod room;
 mod rules;
 mod shares;
+mod shutdowns;
 mod sign_outs;
 mod signals;
 mod staging;
@@ -111,6 +111,7 @@ pub use blob_records::{
 };
 pub use caller::CallerId;
 pub use candidates::{CircuitPause, FleetMember};
+pub use capacity::InputBytes;
 pub use claims::Recall;
 pub use command::{
     AttemptReport, BlobCommand, CheckedKey, Command, KeyChange, NewTask, PreparationCommand,
@@ -147,13 +148,12 @@ pub use record::{Retention, SettingsRecord, TenantSettings, WorkerRestriction};
 pub use replays::MISMATCHES_MAX;
 pub use restore::RestoreError;
 pub use restriction::{CircuitPattern, Restriction};
-pub use room::InputBytes;
 pub use rules::RulesVersion;
 pub use state::Ledger;
 pub use submit::{PUBLIC_SIGNALS_CEILING, USERS_PUBLIC_INPUTS_MAX};
 pub use task::{
-    AttemptEnd, AttemptRecord, Checked, Effort, FailureCause, FailureKind, FailureReason, InputTag,
-    Lease, Priority, StepTimes, Task, TaskState, TaskStatus, Timings,
+    AttemptEnd, AttemptRecord, Checked, FailureCause, FailureKind, FailureReason, InputTag, Lease,
+    Priority, ResourceUsage, StepTimes, Task, TaskState, TaskStatus, Timings,
 };
 pub use usage::USAGE_DAYS_MAX;
 pub use usage_table::{Day, UsageKey, UsageRow, UsageTotals};

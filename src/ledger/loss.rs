@@ -31,7 +31,7 @@ impl Ledger {
             self.revoke_lease(id, effects);
             self.fail_task(id, FailureReason::Permanent(cause), effects);
         }
-        let needed: BTreeSet<Digest> = self.tasks_needing(&blobs).map(|(_, it)| it).collect();
+        let needed: BTreeSet<Digest> = self.tasks_needing(&blobs).map(|(_, task)| task).collect();
         for (id, (circuit, task)) in users {
             if !needed.contains(&id.digest) && !self.blobs.is_lost(id.digest) {
                 let lost = LostBlob { id, at: self.meta.now, circuit, task };
@@ -74,7 +74,8 @@ impl Ledger {
             return Ok(());
         }
         let mut all = digests(self.user_circuits.get(id), self.circuits.get(id));
-        all.find(|it| self.blobs.is_lost(*it)).map_or(Ok(()), |it| Err(Rejection::BlobLost(it)))
+        all.find(|digest| self.blobs.is_lost(*digest))
+            .map_or(Ok(()), |digest| Err(Rejection::BlobLost(digest)))
     }
 }
 

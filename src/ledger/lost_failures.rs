@@ -39,8 +39,8 @@ impl Ledger {
 
     /// Hashes differ between builds, so the texts decide.
     fn has_task_with(&self, tenant: TenantId, label: &Label, hash: u64) -> bool {
-        let places = self.index.labels.range((tenant, hash, 0)..=(tenant, hash, u64::MAX));
-        places
+        let positions = self.index.labels.range((tenant, hash, 0)..=(tenant, hash, u64::MAX));
+        positions
             .filter_map(|(_, _, sequence)| self.index.by_sequence.get(&(tenant, *sequence)))
             .filter_map(|id| self.task(*id))
             .any(|task| task.labels.all().contains(label))

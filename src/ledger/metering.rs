@@ -47,12 +47,13 @@ impl Ledger {
                 shares.forgive(task.tenant, Side::Shared);
             }
             // Tenants and circuits can be deleted, so their names have no bound.
-            shares.trim_tenants(4 * Policy::TENANTS_MAX, |it| index.usage.contains_key(it));
-            shares.trim_circuits(2 * Policy::CIRCUITS_MAX, |it| circuits.contains_key(it));
+            shares.trim_tenants(4 * Policy::TENANTS_MAX, |tenant| index.usage.contains_key(tenant));
+            shares
+                .trim_circuits(2 * Policy::CIRCUITS_MAX, |circuit| circuits.contains_key(circuit));
         }
         if let Some(lease) = task.lease() {
             if counted != current {
-                let is_only = index.usage.get(&task.tenant).is_some_and(|it| it.running == 1);
+                let is_only = index.usage.get(&task.tenant).is_some_and(|usage| usage.running == 1);
                 shares.grant(task, lease, side, is_only);
             }
             if lease.started_at.is_some() {
@@ -82,12 +83,13 @@ impl Ledger {
 
     /// The tenant's turn at the shared workers, and whether it is quiet.
     fn turn_of(&self, tenant: TenantId) -> Option<(Turn, bool)> {
-        let (heads, running) = (self.index.heads.get(&tenant)?, self.usage(tenant).running);
+        let heads = self.index.heads.get(&tenant)?;
+        let running = self.usage(tenant).running;
         let first = heads
             .first()
             .filter(|_| running < self.running_max(tenant) && !self.is_dedicated(tenant))?;
         let quiet_after = self.shares.quiet_after(tenant);
-        let is_quiet = running == 0 && heads.iter().rev().any(|it| it.sequence > quiet_after);
+        let is_quiet = running == 0 && heads.iter().rev().any(|head| head.sequence > quiet_after);
         let used_ms = self.shares.used_ms(tenant, Side::Shared, self.shares.clock.0);
         Some(((used_ms, *first, tenant), is_quiet))
     }

@@ -58,9 +58,9 @@ impl Ledger {
             let need = if self.blobs.is_lost(id.digest) { Need::Kept } else { need };
             Some(NeededBlob { id, bytes: Some(blob.bytes), need })
         });
-        let points = self.blobs.preparations().filter_map(|it| {
-            let id = BlobId::file(it.points()?);
-            Some(NeededBlob { id, bytes: Some(it.bytes), need: Need::Spare })
+        let points = self.blobs.preparations().filter_map(|preparation| {
+            let id = BlobId::file(preparation.points()?);
+            Some(NeededBlob { id, bytes: Some(preparation.bytes), need: Need::Spare })
         });
         of_circuits.chain(others).chain(points)
     }
@@ -97,8 +97,8 @@ impl Ledger {
     ) -> BTreeMap<BlobId, (CircuitId, Option<TaskId>)> {
         let circuits = self.circuit_blobs(None).map(|blob| (blob.id, blob.circuit, None));
         let inputs = self.blobs.inputs();
-        let inputs =
-            inputs.map(|it| (BlobId::file(it.blob.key.digest), &it.circuit, Some(it.task)));
+        let inputs = inputs
+            .map(|input| (BlobId::file(input.blob.key.digest), &input.circuit, Some(input.task)));
         let asked = inputs.chain(circuits).filter(|(id, ..)| is_asked(id.digest));
         asked.map(|(id, circuit, task)| (id, (circuit.clone(), task))).collect()
     }
@@ -194,22 +194,26 @@ impl Ledger {
         blobs: impl Iterator<Item = CircuitBlob<'a>>,
     ) -> BTreeMap<(TenantId, Digest, usize), u64> {
         let counts_once = self.rules.records_blobs();
-        let used = blobs.filter_map(|it| Some((it.circuit.tenant(), it.id.digest, it.bytes?)));
+        let used =
+            blobs.filter_map(|blob| Some((blob.circuit.tenant(), blob.id.digest, blob.bytes?)));
         let uploads = [Purpose::Upload, Purpose::Uploaded].into_iter();
         let uploads = uploads.flat_map(|purpose| self.blobs.staged_for(purpose, tenant));
-        let uploads = uploads.map(|it| (it.blob.key.tenant, it.blob.key.digest, it.blob.bytes));
+        let uploads = uploads
+            .map(|upload| (upload.blob.key.tenant, upload.blob.key.digest, upload.blob.bytes));
         let mut files = BTreeMap::new();
-        for (place, (tenant, digest, bytes)) in used.chain(uploads).enumerate() {
+        for (position, (tenant, digest, bytes)) in used.chain(uploads).enumerate() {
             // An unfinished upload has the size that its sender claims.
-            let known = files.entry((tenant, digest, if counts_once { 0 } else { place }));
+            let known = files.entry((tenant, digest, if counts_once { 0 } else { position }));
             let known: &mut u64 = known.or_default();
             *known = bytes.max(*known);
         }
         // Points count before they have a digest, so each circuit's have a place of their own.
-        for (place, it) in (1..).zip(self.blobs.preparations()) {
-            let owner = it.job.circuit.tenant();
-            if it.state != PreparationState::Failed && tenant.is_none_or(|it| it == owner) {
-                files.insert((owner, it.job.key, place), it.bytes);
+        for (position, preparation) in (1..).zip(self.blobs.preparations()) {
+            let owner = preparation.job.circuit.tenant();
+            if preparation.state != PreparationState::Failed
+                && tenant.is_none_or(|tenant| tenant == owner)
+            {
+                files.insert((owner, preparation.job.key, position), preparation.bytes);
             }
         }
         files
@@ -217,10 +221,12 @@ impl Ledger {
 
     /// Checks the tenant's quota before the leader makes one more key for it. A key counts when it
     /// exists. Until then the size of its constraints stands in for it.
-    pub(super) fn check_room_for_keys(&self, tenant: TenantId) -> Result<(), Rejection> {
-        let is_waiting =
-            |it: &&UserCircuit| it.id.tenant() == tenant && !self.circuits.contains_key(&it.id);
-        let waiting = self.user_circuits.values().filter(is_waiting).map(|it| it.constraints.bytes);
+    pub(super) fn check_capacity_for_keys(&self, tenant: TenantId) -> Result<(), Rejection> {
+        let is_waiting = |circuit: &&UserCircuit| {
+            circuit.id.tenant() == tenant && !self.circuits.contains_key(&circuit.id)
+        };
+        let waiting =
+            self.user_circuits.values().filter(is_waiting).map(|circuit| circuit.constraints.bytes);
         self.check_stored_bytes(tenant, waiting.fold(0, u64::saturating_add))
     }
 

@@ -108,7 +108,7 @@ impl Pace {
         self.samples_ms.push_back(took_ms);
         let mut sorted = Vec::from(self.samples_ms.clone());
         sorted.sort_unstable();
-        let nth = |place: usize| sorted.get(place).copied().unwrap_or(took_ms);
+        let nth = |position: usize| sorted.get(position).copied().unwrap_or(took_ms);
         (self.fastest_ms, self.usual_ms, self.slowest_ms) =
             (nth(0), nth(sorted.len() / 2), nth(sorted.len() - 1));
     }

@@ -68,7 +68,7 @@ impl Ledger {
 
     /// Takes in where an attempt ran. This must precede the end of its task.
     pub(super) fn note_device(&mut self, report: &AttemptReport) {
-        let is_on_gpu = report.effort.gpu_us > 0;
+        let is_on_gpu = report.resource_usage.gpu_us > 0;
         if is_on_gpu || matches!(report.end, Reported::Proof(_)) {
             self.note_worker(report.task, &report.worker, is_on_gpu);
         }

@@ -2,7 +2,7 @@
 //! checks every lease again when it applies the command.
 
 use super::candidates::{Candidate, Candidates, FleetMember};
-use super::claims::{CLAIMS_MAX, Claim, Recall};
+use super::claims::{CLAIMS_MAX, Recall, WorkerClaim};
 use super::deadlines::Lateness;
 use super::fair_queue::FairQueue;
 use super::ids::{Attempt, CircuitId, Incarnation, TaskId, TenantId, UnixMillis, WorkerId};
@@ -69,8 +69,8 @@ impl Plan {
             }
             let best = candidates.best(&task.circuit, Some(task));
             let is_of_use = |own: &Candidate| own.has_free_slot() && !is_hopeless(task, own.member);
-            let idle = best.filter(|place| candidates.all.get(*place).is_some_and(is_of_use));
-            if let Some(placement) = idle.and_then(|place| lease(candidates, place, task)) {
+            let idle = best.filter(|position| candidates.all.get(*position).is_some_and(is_of_use));
+            if let Some(placement) = idle.and_then(|position| lease(candidates, position, task)) {
                 queue.placed(task);
                 self.placements.push(placement);
             }
@@ -84,7 +84,8 @@ impl Ledger {
     /// of `fleet` that have room get tasks.
     #[must_use]
     pub fn plan(&self, fleet: &[FleetMember], now: UnixMillis, limit: usize) -> Plan {
-        let (mut candidates, mut plan) = (self.candidates(fleet), Plan::default());
+        let mut candidates = self.candidates(fleet);
+        let mut plan = Plan::default();
         if self.has_rivals() {
             plan.recalls = self.recalls_for_held(&candidates, self.share_clock_ms(now));
         }
@@ -96,7 +97,7 @@ impl Ledger {
             self.fill(&mut plan, &mut candidates, queue, now, limit);
             candidates.turn_to(Side::Shared);
         }
-        if self.has_rivals() || candidates.have_room() {
+        if self.has_rivals() || candidates.have_capacity() {
             let mut queue = FairQueue::new(self, now);
             let taken = plan.placements.iter().filter_map(|placement| self.task(placement.task));
             taken.for_each(|task| queue.leave_out(task));
@@ -122,7 +123,7 @@ impl Ledger {
         let mut lateness = Lateness::new(self, now);
         let mut claims_left = if self.has_rivals() && queue.has_quiet() { CLAIMS_MAX } else { 0 };
         while plan.placements.len() < limit {
-            if !candidates.have_room() {
+            if !candidates.have_capacity() {
                 if claims_left == 0 || !candidates.may_be_claimed() {
                     break;
                 }
@@ -140,10 +141,10 @@ impl Ledger {
             let mut best = candidates.best(&task.circuit, Some(task));
             if claims_left > 0 && queue.is_quiet(task) {
                 match self.claim(task, candidates, best, clock_ms) {
-                    Some(Claim::Lease(place)) => best = Some(place),
-                    Some(Claim::Reserve(place, recalls)) => {
+                    Some(WorkerClaim::Lease(position)) => best = Some(position),
+                    Some(WorkerClaim::Reserve(position, recalls)) => {
                         claims_left -= 1;
-                        candidates.reserve(place);
+                        candidates.reserve(position);
                         queue.skip(task, Some(task.tenant));
                         plan.recalls.extend(recalls);
                         continue;
@@ -151,19 +152,19 @@ impl Ledger {
                     None => {}
                 }
             }
-            if let Some(worker) = best.and_then(|place| candidates.all.get(place))
+            if let Some(worker) = best.and_then(|position| candidates.all.get(position))
                 && (plan.waits(task, self.gpu_wait_end(task, candidates, worker, now), &mut queue)
                     || lateness.passes_over(task, Some(worker), &mut queue))
             {
                 continue;
             }
-            if let Some(placement) = best.and_then(|place| lease(candidates, place, task)) {
+            if let Some(placement) = best.and_then(|position| lease(candidates, position, task)) {
                 queue.placed(task);
                 plan.placements.push(placement);
             } else if !candidates.may_repeat {
                 // A task that was tried before may have to wait for certain workers. Other tasks of
                 // its circuit may still find a worker.
-                let is_full = passed_over.len() == PASSED_OVER_MAX || !candidates.have_room();
+                let is_full = passed_over.len() == PASSED_OVER_MAX || !candidates.have_capacity();
                 if task.attempts.is_empty() || is_full {
                     queue.skip(task, None);
                 } else {
@@ -192,7 +193,7 @@ impl Ledger {
     /// another task waits that could go first, because the tenants' used time must decide.
     #[must_use]
     pub fn has_vacancy(&self, fleet: &[FleetMember], now: UnixMillis) -> bool {
-        self.candidates(fleet).have_room() && FairQueue::new(self, now).next().is_none()
+        self.candidates(fleet).have_capacity() && FairQueue::new(self, now).next().is_none()
     }
 
     /// The worker that would get a new task of the circuit, given [`Self::has_vacancy`].
@@ -219,7 +220,8 @@ impl Ledger {
     pub fn stopped_circuits(&self, fleet: &[FleetMember]) -> Vec<CircuitId> {
         let candidates = self.candidates(fleet);
         let is_stopped = |circuit: &&CircuitId| {
-            let sets = self.index.ready.get(*circuit).into_iter().flat_map(|it| it.values());
+            let sets =
+                self.index.ready.get(*circuit).into_iter().flat_map(|groups| groups.values());
             let mut tasks = sets.filter_map(|tasks| self.task(tasks.first()?.task)).peekable();
             let has_none = |task| candidates.eligible(circuit, task).next().is_none();
             if tasks.peek().is_none() { has_none(None) } else { tasks.map(Some).all(has_none) }
@@ -286,8 +288,8 @@ impl Ledger {
     }
 }
 
-fn lease(candidates: &mut Candidates, place: usize, task: &Task) -> Option<Placement> {
-    let member = candidates.lease_to(place, &task.circuit)?;
+fn lease(candidates: &mut Candidates, position: usize, task: &Task) -> Option<Placement> {
+    let member = candidates.lease_to(position, &task.circuit)?;
     Some(Placement {
         task: task.id,
         attempt: Attempt(task.latest_attempt.0.saturating_add(1)),

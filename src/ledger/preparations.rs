@@ -34,8 +34,8 @@ impl Ledger {
                 return Ok(());
             }
             PreparationCommand::Begin { job, worker, session } => {
-                let is_next = |it: &&Preparation| {
-                    it.state == PreparationState::Waiting && it.next_job() == *job
+                let is_next = |preparation: &&Preparation| {
+                    preparation.state == PreparationState::Waiting && preparation.next_job() == *job
                 };
                 let known = self.preparation(&job.circuit).filter(is_next);
                 let known = known.filter(|_| self.is_running(worker, *session));
@@ -59,7 +59,9 @@ impl Ledger {
                 Preparation { state, failure: None, ..self.running(job)? }
             }
             PreparationCommand::Lose { circuit, points } => {
-                let known = self.preparation(circuit).filter(|it| it.points() == Some(*points));
+                let known = self
+                    .preparation(circuit)
+                    .filter(|preparation| preparation.points() == Some(*points));
                 let known = known.ok_or(Rejection::CircuitConflict)?;
                 waiting(&known.job, known.bytes, known.memory_bytes)
             }
@@ -89,7 +91,8 @@ impl Ledger {
 
     fn running(&self, job: &PreparationJob) -> Result<Preparation, Rejection> {
         let known = self.preparation(&job.circuit);
-        let known = known.filter(|it| it.job == *job && it.holder().is_some());
+        let known =
+            known.filter(|preparation| preparation.job == *job && preparation.holder().is_some());
         known.cloned().ok_or(Rejection::CircuitConflict)
     }
 
@@ -102,15 +105,20 @@ impl Ledger {
 
     /// Deletes the preparations of keys that are no longer current.
     pub(super) fn forget_outdated_preparations(&mut self, effects: &mut Effects) {
-        let outdated = self.preparations().filter(|it| !self.has_files_of(&it.job));
-        for id in outdated.map(|it| it.job.circuit.clone()).collect::<Vec<_>>() {
+        let outdated =
+            self.preparations().filter(|preparation| !self.has_files_of(&preparation.job));
+        for id in outdated.map(|preparation| preparation.job.circuit.clone()).collect::<Vec<_>>() {
             self.drop_blob(BlobKey::Preparation(id), effects);
         }
     }
 
     /// Lets the preparation of a worker that stops wait for another one.
     pub(super) fn return_preparation(&mut self, holder: (&WorkerId, u64), effects: &mut Effects) {
-        let Some(held) = self.preparations().find(|it| it.holder() == Some(holder)) else { return };
+        let Some(held) =
+            self.preparations().find(|preparation| preparation.holder() == Some(holder))
+        else {
+            return;
+        };
         let returned = Preparation { state: PreparationState::Waiting, ..held.clone() };
         self.put_blob(BlobRecord::Preparation(Box::new(returned)), effects);
     }
@@ -119,7 +127,7 @@ impl Ledger {
     #[must_use]
     pub fn is_running(&self, worker: &WorkerId, session: u64) -> bool {
         let known = self.workers.get(worker);
-        known.is_some_and(|it| it.session == session && !it.is_gone())
+        known.is_some_and(|record| record.session == session && !record.is_gone())
     }
 
     #[must_use]
@@ -139,7 +147,8 @@ impl Ledger {
     /// none, unless that has the same key and constraints.
     #[must_use]
     pub fn points_for(&self, task: &Task) -> Option<Digest> {
-        let (preparation, key) = (self.preparation(&task.circuit)?, self.key_of(task)?);
+        let preparation = self.preparation(&task.circuit)?;
+        let key = self.key_of(task)?;
         let job = &preparation.job;
         let fits = key.proving_key == job.key && key.constraint_digest == job.constraints;
         preparation.points().filter(|_| fits)

@@ -21,7 +21,7 @@ impl WitnessProgram {
     #[must_use]
     pub fn new(tenant: &TenantName, constraints: Digest) -> Self {
         let name = format!("{PREFIX}{tenant}.{constraints}");
-        Self(std::array::from_fn(|place| name.as_bytes().get(place).copied().unwrap_or(b'0')))
+        Self(std::array::from_fn(|position| name.as_bytes().get(position).copied().unwrap_or(b'0')))
     }
 
     /// The name with which a worker registers.

@@ -102,7 +102,9 @@ impl Ledger {
         filter: &TaskFilter,
         sequences: Range<u64>,
     ) -> Box<dyn Iterator<Item = (u64, TaskId)> + 'a> {
-        let (start, end, index) = (sequences.start, sequences.end, &self.index);
+        let start = sequences.start;
+        let end = sequences.end;
+        let index = &self.index;
         let Some(hash) = filter.labels.hashes().next() else {
             let all = index.by_sequence.range((tenant, start)..(tenant, end)).rev();
             return Box::new(all.map(|(&(_, sequence), id)| (sequence, *id)));
@@ -117,7 +119,8 @@ impl Ledger {
     /// after `time`. This is a binary search, because the ledger's clock never goes back behind a
     /// task.
     fn first_since(&self, tenant: TenantId, time: UnixMillis) -> u64 {
-        let (mut first, mut end) = (0, self.meta.sequence.saturating_add(1));
+        let mut first = 0;
+        let mut end = self.meta.sequence.saturating_add(1);
         while first < end {
             let middle = first + (end - first) / 2;
             let next = self.index.by_sequence.range((tenant, middle)..(tenant, end)).next();
@@ -283,7 +286,8 @@ impl Ledger {
         limit: usize,
     ) -> (Vec<TaskId>, Option<TaskId>) {
         let from = after.map_or(Bound::Unbounded, Bound::Excluded);
-        let (mut open, mut last) = (Vec::new(), None);
+        let mut open = Vec::new();
+        let mut last = None;
         for (id, task) in self.tasks.range((from, Bound::Unbounded)).take(limit.saturating_mul(16))
         {
             last = Some(*id);

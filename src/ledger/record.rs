@@ -48,15 +48,15 @@ impl Circuit {
 
     /// Where the ledger keeps the circuit after its key was replaced: the digest of the verifying
     /// key, with the tenant's number added. Two tenants can have the same key.
-    pub(super) fn place_of_former(&self) -> Digest {
-        Self::place_of(self.verifying_key, &self.id)
+    pub(super) fn position_of_former(&self) -> Digest {
+        Self::position_of(self.verifying_key, &self.id)
     }
 
-    pub(super) fn place_of(verifying_key: Digest, circuit: &CircuitId) -> Digest {
-        let mut place = verifying_key;
+    pub(super) fn position_of(verifying_key: Digest, circuit: &CircuitId) -> Digest {
+        let mut position = verifying_key;
         let number = circuit.tenant().0.to_le_bytes();
-        place.0.iter_mut().zip(number).for_each(|(byte, of_number)| *byte ^= of_number);
-        place
+        position.0.iter_mut().zip(number).for_each(|(byte, of_number)| *byte ^= of_number);
+        position
     }
 }
 
@@ -124,7 +124,7 @@ impl CheckInputs {
 
     #[must_use]
     pub fn parse(name: &str) -> Option<Self> {
-        [Self::Auto, Self::Coordinator, Self::Worker].into_iter().find(|it| it.as_str() == name)
+        [Self::Auto, Self::Coordinator, Self::Worker].into_iter().find(|kind| kind.as_str() == name)
     }
 }
 
@@ -381,7 +381,7 @@ pub struct OutboxEntry {
 pub(super) struct Outbox {
     pub(super) state: ArchiveState,
     pub(super) entries: BTreeMap<u64, OutboxItem>,
-    pub(super) places: BTreeMap<OutboxItem, u64>,
+    pub(super) positions: BTreeMap<OutboxItem, u64>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -531,7 +531,7 @@ impl Record {
             Self::Outbox(entry) => RecordKey::Outbox(entry.position),
             Self::Rules(_) => RecordKey::Rules,
             Self::Gaps(_) => RecordKey::Gaps,
-            Self::FormerKey(circuit) => RecordKey::FormerKey(circuit.place_of_former()),
+            Self::FormerKey(circuit) => RecordKey::FormerKey(circuit.position_of_former()),
             Self::UserCircuit(circuit) => RecordKey::UserCircuit(circuit.id.clone()),
             Self::Tenant(tenant) => RecordKey::Tenant(tenant.id),
             Self::ApiKey(key) => RecordKey::ApiKey(key.id),
@@ -539,7 +539,9 @@ impl Record {
             Self::Webhook(webhook) => RecordKey::Webhook(webhook.tenant, webhook.id),
             Self::WebhookFilter(tenant, id, _) => RecordKey::WebhookFilter(*tenant, *id),
             Self::Delivery(delivery) => RecordKey::Delivery(delivery.id),
-            Self::CircuitVersion(it) => RecordKey::CircuitVersion(it.id.clone(), it.after),
+            Self::CircuitVersion(version) => {
+                RecordKey::CircuitVersion(version.id.clone(), version.after)
+            }
             Self::Blob(record) => RecordKey::Blob(record.key()),
             Self::DeletedTenant(tenant) => RecordKey::DeletedTenant(tenant.id),
             Self::SignOuts(ended) => RecordKey::SignOuts(ended.key),
@@ -549,7 +551,7 @@ impl Record {
                 RecordKey::Revision(revision.circuit.clone(), revision.number)
             }
             Self::VersionName(id, after, _) => RecordKey::VersionName(id.clone(), *after),
-            Self::WithdrawnKey(place) => RecordKey::WithdrawnKey(*place),
+            Self::WithdrawnKey(position) => RecordKey::WithdrawnKey(*position),
             Self::Usage(row) => RecordKey::Usage(row.key.clone()),
             Self::Unmeasured(attempt) => RecordKey::Unmeasured(attempt.task),
             Self::Audit(entry) => RecordKey::Audit(entry.number),

@@ -45,7 +45,7 @@ impl Ledger {
                 (self.rules != RulesVersion::FIRST).then_some(Record::Rules(self.rules))?
             }
             RecordKey::Gaps => (!self.gaps.is_empty()).then(|| Record::Gaps(self.gaps.clone()))?,
-            RecordKey::FormerKey(place) => Record::FormerKey(self.former_keys.get(place)?.clone()),
+            RecordKey::FormerKey(index) => Record::FormerKey(self.former_keys.get(index)?.clone()),
             RecordKey::UserCircuit(id) => {
                 Record::UserCircuit(Box::new(self.user_circuits.get(id)?.clone()))
             }
@@ -151,7 +151,8 @@ impl Ledger {
 
     /// Not generic, so that each caller does not compile the code of all maps again.
     fn restore_from(records: &mut dyn Iterator<Item = Record>) -> Result<Self, RestoreError> {
-        let (mut ledger, mut has_meta) = (Self::default(), false);
+        let mut ledger = Self::default();
+        let mut has_meta = false;
         for record in records {
             ledger.restore_record(record, &mut has_meta)?;
         }
@@ -186,7 +187,7 @@ impl Ledger {
             }
             Record::Gaps(gaps) => std::mem::replace(&mut self.gaps, gaps).is_empty(),
             Record::FormerKey(circuit) => {
-                self.former_keys.insert(circuit.place_of_former(), circuit).is_none()
+                self.former_keys.insert(circuit.position_of_former(), circuit).is_none()
             }
             Record::UserCircuit(circuit) => {
                 self.user_circuits.insert(circuit.id.clone(), *circuit).is_none()
@@ -205,7 +206,9 @@ impl Ledger {
                 versions.insert(version.after, *version).is_none()
             }
             Record::Blob(record) => self.blobs.insert(record),
-            Record::DeletedTenant(it) => self.deleted_tenants.insert(it.id, it).is_none(),
+            Record::DeletedTenant(deleted) => {
+                self.deleted_tenants.insert(deleted.id, deleted).is_none()
+            }
             Record::Audit(entry) => self.audit.entries.insert(entry.number, entry).is_none(),
             Record::KnownMember(id, member) => self.known_members.insert(id, member).is_none(),
             Record::SignOuts(ended) => self.sign_outs.insert(ended.key, ended).is_none(),
@@ -220,7 +223,7 @@ impl Ledger {
             Record::VersionName(id, after, name) => {
                 self.version_names.insert((id, after), name).is_none()
             }
-            Record::WithdrawnKey(place) => self.withdrawn_keys.insert(place),
+            Record::WithdrawnKey(position) => self.withdrawn_keys.insert(position),
             Record::WorkerRestriction(own) => {
                 self.restrictions.insert(own.worker.clone(), *own).is_none()
             }

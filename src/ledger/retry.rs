@@ -58,7 +58,7 @@ impl Ledger {
         let lease = self.task(id).and_then(Task::lease);
         let is_begun = lease.is_some_and(|lease| lease.started_at.is_some());
         let is_excused = self.rules.excuses_unstarted_leases() && !is_begun
-            || self.rules.has_departures() && is_announced;
+            || self.rules.has_shutdowns() && is_announced;
         if is_excused && self.put_back_in_a_row(id) < RESTARTS_FREE {
             self.put_back(id, AttemptEnd::Returned, effects);
         } else {

@@ -90,9 +90,9 @@ impl Ledger {
     /// Records that `replace-key` has withdrawn a key. No circuit of the tenant goes back to it.
     pub(super) fn note_withdrawal(&mut self, key: &Circuit, effects: &mut Effects) {
         let Some(current) = self.current_revision(&key.id) else { return };
-        let place = key.place_of_former();
-        self.withdrawn_keys.insert(place);
-        effects.touched.insert(RecordKey::WithdrawnKey(place));
+        let position = key.position_of_former();
+        self.withdrawn_keys.insert(position);
+        effects.touched.insert(RecordKey::WithdrawnKey(position));
         let next = Revision {
             number: current.number.saturating_add(1),
             previous: Some(current.version),
@@ -102,7 +102,11 @@ impl Ledger {
         };
         let state = RevisionState::Gone(key.label(), Gone::Withdrawn);
         self.put_revision(Revision { state, ..current }, effects);
-        self.give_up_kept(&|kept| kept.key.place_of_former() == place, Gone::Withdrawn, effects);
+        self.give_up_kept(
+            &|kept| kept.key.position_of_former() == position,
+            Gone::Withdrawn,
+            effects,
+        );
         self.begin_revision(next, effects);
     }
 
@@ -171,7 +175,11 @@ impl Ledger {
             Some("a history does not end with a current circuit")
         } else if !self.version_names.keys().all(has_version) {
             Some("a name belongs to no version")
-        } else if !self.withdrawn_keys.iter().all(|place| self.former_keys.contains_key(place)) {
+        } else if !self
+            .withdrawn_keys
+            .iter()
+            .all(|position| self.former_keys.contains_key(position))
+        {
             Some("a withdrawn key is no former key")
         } else if self.kept_versions().any(|kept| self.is_withdrawn(&kept.key)) {
             Some("a version with a withdrawn key is kept")
@@ -181,6 +189,6 @@ impl Ledger {
     }
 
     pub(super) fn is_withdrawn(&self, key: &Circuit) -> bool {
-        self.withdrawn_keys.contains(&key.place_of_former())
+        self.withdrawn_keys.contains(&key.position_of_former())
     }
 }

@@ -31,7 +31,7 @@ impl Ledger {
             replace: true,
         };
         self.check_replaceable(id)?;
-        self.check_room_for_version(&put)?;
+        self.check_capacity_for_version(&put)?;
         let next = self.next_revision(id, kept.circuit.fingerprint(), effects);
         self.forget_revision(id, number, effects);
         // It keeps its own predecessor, so that another rollback goes further back.

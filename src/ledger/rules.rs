@@ -76,7 +76,7 @@ impl RulesVersion {
         6 has_sign_outs,
         7 records_key_checks,
         /// A worker that has stopped in order is not lost, and its leases use up no attempt.
-        7 has_departures,
+        7 has_shutdowns,
         /// Circuits have fields, and one command submits several groups of tasks.
         8 has_fields_and_groups,
         /// A witness program needs no `.sym`.
@@ -95,7 +95,7 @@ impl RulesVersion {
         /// A failed task names the blob of its input.
         9 names_kept_inputs,
         /// Results make room for the labels of new tasks.
-        9 makes_room_for_labels,
+        9 makes_space_for_labels,
         /// An owner's choice holds for all tags of a circuit, and JSON needs known inputs.
         9 has_safe_circuits,
         /// A circuit has a history, and keeps replaced versions so that it can go back to them.

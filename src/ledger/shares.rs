@@ -185,7 +185,8 @@ impl Shares {
 
     /// Counts a lease, and leaves the floor out.
     pub(super) fn hold(&mut self, task: &Task, lease: &Lease, side: Side, is_owed: bool) {
-        let (clock_ms, expected_ms) = (self.clock.0, self.expected_ms(&task.circuit));
+        let clock_ms = self.clock.0;
+        let expected_ms = self.expected_ms(&task.circuit);
         let account = self.accounts.entry((task.tenant, side)).or_default();
         self.grants += 1;
         let charge = Charge {
@@ -226,7 +227,8 @@ impl Shares {
     /// the ledger's latest task.
     pub(super) fn end(&mut self, task: &Task, sequence: u64, is_idle: impl Fn(&WorkerId) -> bool) {
         let Some(charge) = self.charges.remove(&task.id) else { return };
-        let (clock_ms, is_recalled) = (self.clock.0, self.was_recalled(task.id, charge.attempt));
+        let clock_ms = self.clock.0;
+        let is_recalled = self.was_recalled(task.id, charge.attempt);
         let reported_ms = match &task.state {
             TaskState::Completed { attempt, timings, .. } if *attempt == charge.attempt => {
                 Some(timings.proving_ms)

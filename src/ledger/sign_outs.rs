@@ -35,6 +35,8 @@ impl Ledger {
     #[must_use]
     pub fn is_signed_out(&self, key: KeyId, ends_at: UnixMillis) -> bool {
         let ended = self.sign_outs.get(&key);
-        ended.is_some_and(|it| Some(ends_at) <= it.all_until || it.logins.contains(&ends_at))
+        ended.is_some_and(|ended| {
+            Some(ends_at) <= ended.all_until || ended.logins.contains(&ends_at)
+        })
     }
 }

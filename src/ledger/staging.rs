@@ -69,7 +69,7 @@ impl Ledger {
             Purpose::Input => {
                 self.check_stored_bytes(tenant, blob.bytes)?;
                 let whole_bytes = if blob.is_streamed { 0 } else { blob.bytes };
-                self.check_room(tenant, 1, whole_bytes.into())?;
+                self.check_capacity(tenant, 1, whole_bytes.into())?;
                 let queued = self.blobs.total(Purpose::Input, tenant).bytes;
                 if queued.saturating_add(blob.bytes) > input_bytes_max {
                     let what = LimitedResource::TenantInputBytes;
@@ -154,8 +154,8 @@ impl Ledger {
         let Some(task) = self.tasks.get(&id) else { return };
         let key = StagedKey { purpose: Purpose::Input, tenant: task.tenant, ..blob.key };
         let blob = Staging { key, ..blob };
-        let (input, is_open) =
-            (TaskInput { task: id, circuit: task.circuit.clone(), blob }, task.is_open());
+        let input = TaskInput { task: id, circuit: task.circuit.clone(), blob };
+        let is_open = task.is_open();
         self.put_blob(BlobRecord::Input(input), effects);
         if !is_open {
             self.release_input(id, effects);
@@ -220,10 +220,11 @@ impl Ledger {
         self.forget_outdated_preparations(effects);
         self.forget_outdated_checks(effects);
         let used: BTreeSet<Digest> = self.circuit_blobs(None).map(|blob| blob.id.digest).collect();
-        let sizes = self.blobs.sized_keys().filter(|it| !used.contains(it)).map(BlobKey::KeyBytes);
+        let sizes =
+            self.blobs.sized_keys().filter(|digest| !used.contains(digest)).map(BlobKey::KeyBytes);
         let lost =
-            self.blobs.lost().filter(|it| it.task.is_none() && !used.contains(&it.id.digest));
-        let unused: Vec<_> = sizes.chain(lost.map(|it| BlobKey::Lost(it.id.digest))).collect();
+            self.blobs.lost().filter(|blob| blob.task.is_none() && !used.contains(&blob.id.digest));
+        let unused: Vec<_> = sizes.chain(lost.map(|blob| BlobKey::Lost(blob.id.digest))).collect();
         unused.into_iter().for_each(|key| self.drop_blob(key, effects));
     }
 
@@ -232,11 +233,11 @@ impl Ledger {
         // Inputs of failed tasks must not take the room of new ones.
         let failed = || self.blobs.totals(Purpose::FailedInput);
         let sum = |bytes: fn(Total) -> u64| {
-            failed().map(|(_, it)| bytes(it)).fold(0, u64::saturating_add)
+            failed().map(|(_, total)| bytes(total)).fold(0, u64::saturating_add)
         };
         let limit = self.meta.policy.open_input_bytes_max;
-        if sum(|it| it.whole_bytes) > limit / 2
-            || sum(|it| it.bytes) > limit.saturating_mul(FAILED_STREAMS_FACTOR)
+        if sum(|total| total.whole_bytes) > limit / 2
+            || sum(|total| total.bytes) > limit.saturating_mul(FAILED_STREAMS_FACTOR)
         {
             let (tenant, _) = failed().max_by_key(|(_, total)| total.bytes)?;
             return Some((self.meta.now, self.blobs.oldest_of(Purpose::FailedInput, tenant)?));
@@ -277,7 +278,8 @@ impl Ledger {
     /// The inputs that leaders of terms before this one have staged and not submitted.
     #[must_use]
     pub fn abandoned_inputs(&self, term: Term) -> Vec<StagedKey> {
-        let earlier = self.blobs.staged_for(Purpose::Input, None).filter(|it| it.term < term);
+        let earlier =
+            self.blobs.staged_for(Purpose::Input, None).filter(|staged| staged.term < term);
         earlier.map(|staged| staged.blob.key).take(Policy::SWEEP_MAX).collect()
     }
 

@@ -12,7 +12,7 @@ use super::rules::RulesVersion;
 use super::state::Ledger;
 use super::task::{Checked, Task};
 use std::collections::BTreeSet;
-use zkpnet_planted::{Failpoint, is_another_term, is_failpoint_enabled};
+use zkpnet_failpoints::{Failpoint, is_another_term, is_failpoint_enabled};
 
 /// In characters.
 const SUMMARY_LENGTH_MAX: usize = 200;
@@ -47,7 +47,8 @@ impl Ledger {
         if is_failpoint_enabled(Failpoint::ForgottenKey) && is_another_term(term.0) {
             self.index.keys.clear();
         }
-        let (mut ids, mut new_groups) = (Vec::new(), Vec::new());
+        let mut ids = Vec::new();
+        let mut new_groups = Vec::new();
         for group in groups {
             match self.earlier(group)? {
                 // The leader took the key for a new one. It must compare the inputs before the
@@ -140,7 +141,7 @@ impl Ledger {
     pub(super) fn check_new(&self, all: &[&NewTask]) -> Result<(), Rejection> {
         all.iter().try_for_each(|new| self.check_circuit(new))?;
         self.check_signals(all.iter().copied())?;
-        self.check_room_for(all)
+        self.check_capacity_for(all)
     }
 
     fn check_circuit(&self, new: &NewTask) -> Result<(), Rejection> {
@@ -232,7 +233,8 @@ fn is_taken_meanwhile(group: &[NewTask], earlier: &[TaskId]) -> bool {
 /// a faulty proposer from exceeding a limit.
 fn check_groups(groups: &[Vec<NewTask>]) -> Result<&NewTask, Rejection> {
     let all = || groups.iter().flatten();
-    let (mut ids, mut keys) = (BTreeSet::new(), BTreeSet::new());
+    let mut ids = BTreeSet::new();
+    let mut keys = BTreeSet::new();
     let is_valid = |first: &&NewTask| {
         all().count() <= Policy::BATCH_MAX
             && all().all(|new| new.tenant == first.tenant && ids.insert(new.id))

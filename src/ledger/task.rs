@@ -344,7 +344,7 @@ impl Task {
 
 /// What a worker has measured of one attempt.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Effort {
+pub struct ResourceUsage {
     /// The CPU time of all its threads and programs, in microseconds.
     pub cpu_us: u64,
     /// Its share of the time in which GPUs were busy. `stored/gpu_time.rs` stores it.

@@ -71,8 +71,9 @@ impl Ledger {
         if self.deleted_tenants.len() <= Policy::TENANTS_MAX {
             return;
         }
-        let cleared = self.deleted_tenants.values().rev().skip(1).filter(|it| it.is_cleared());
-        if let Some((_, oldest)) = cleared.map(|it| (it.deleted_at, it.id)).min() {
+        let cleared =
+            self.deleted_tenants.values().rev().skip(1).filter(|deleted| deleted.is_cleared());
+        if let Some((_, oldest)) = cleared.map(|deleted| (deleted.deleted_at, deleted.id)).min() {
             self.deleted_tenants.remove(&oldest);
             effects.touched.insert(RecordKey::DeletedTenant(oldest));
             if self.tenant_settings.remove(&oldest).is_some() {
@@ -94,8 +95,8 @@ impl Ledger {
 
     /// The deleted tenant for which a sweep has work.
     pub(super) fn tenant_to_clear(&self) -> Option<TenantId> {
-        let uncleared = self.deleted_tenants.values().filter(|it| !it.is_cleared());
-        uncleared.map(|it| it.id).find(|id| self.next_leftover(*id).is_some())
+        let uncleared = self.deleted_tenants.values().filter(|deleted| !deleted.is_cleared());
+        uncleared.map(|deleted| deleted.id).find(|id| self.next_leftover(*id).is_some())
     }
 
     /// `None` while all that is left waits for the archive, or for the sweep of messages.
@@ -103,7 +104,9 @@ impl Ledger {
         if self.usage(tenant).open_tasks > 0 {
             return Some(Leftover::OpenTasks);
         }
-        if let Some(key) = Purpose::ALL.iter().find_map(|it| self.blobs.oldest_of(*it, tenant)) {
+        if let Some(key) =
+            Purpose::ALL.iter().find_map(|purpose| self.blobs.oldest_of(*purpose, tenant))
+        {
             return Some(Leftover::Staged(key));
         }
         if let Some((id, versions)) = owned_by(&self.versions, Some(tenant)).next() {
@@ -114,7 +117,8 @@ impl Ledger {
             return Some(Leftover::Circuit(id.clone()));
         }
         let finished = self.index.finished_by_tenant();
-        let oldest = finished.iter().filter_map(|it| it.by_tenant.get(&tenant)?.first()).min();
+        let oldest =
+            finished.iter().filter_map(|index| index.by_tenant.get(&tenant)?.first()).min();
         if let Some(&(at, task)) = oldest {
             return self.may_forget_task((at, task)).then_some(Leftover::Task(task));
         }
@@ -155,7 +159,7 @@ impl Ledger {
 
     /// Begins with the newest tasks, because most open ones are among them.
     fn cancel_open_tasks(&mut self, tenant: TenantId, effects: &mut Effects) {
-        let before = self.deleted_tenants.get(&tenant).and_then(|it| it.open_before);
+        let before = self.deleted_tenants.get(&tenant).and_then(|deleted| deleted.open_before);
         let Some(mut before) = before.filter(|_| self.usage(tenant).open_tasks > 0) else { return };
         let mut open = Vec::new();
         let tasks = self.index.by_sequence.range((tenant, 0)..(tenant, before));
@@ -172,16 +176,16 @@ impl Ledger {
 
     fn clear_rest(&mut self, tenant: TenantId, effects: &mut Effects) {
         let keys = self.former_keys.iter().filter(|(_, key)| key.id.tenant() == tenant);
-        let keys: Vec<_> = keys.map(|(place, _)| *place).take(Policy::SWEEP_MAX).collect();
-        let lost = self.blobs.lost().filter(|it| it.task.is_some());
-        let lost = lost.filter(|it| it.circuit.tenant() == tenant).map(|it| it.id.digest);
+        let keys: Vec<_> = keys.map(|(position, _)| *position).take(Policy::SWEEP_MAX).collect();
+        let lost = self.blobs.lost().filter(|blob| blob.task.is_some());
+        let lost = lost.filter(|blob| blob.circuit.tenant() == tenant).map(|blob| blob.id.digest);
         let lost: Vec<_> = lost.take(Policy::SWEEP_MAX).collect();
         let is_last_step = keys.len().max(lost.len()) < Policy::SWEEP_MAX;
-        for place in keys {
-            self.former_keys.remove(&place);
-            effects.touched.insert(RecordKey::FormerKey(place));
-            if self.withdrawn_keys.remove(&place) {
-                effects.touched.insert(RecordKey::WithdrawnKey(place));
+        for position in keys {
+            self.former_keys.remove(&position);
+            effects.touched.insert(RecordKey::FormerKey(position));
+            if self.withdrawn_keys.remove(&position) {
+                effects.touched.insert(RecordKey::WithdrawnKey(position));
             }
         }
         lost.into_iter().for_each(|digest| self.drop_blob(BlobKey::Lost(digest), effects));
@@ -201,7 +205,7 @@ impl Ledger {
 
     /// Replaces dates later than `to` by `to`.
     pub(super) fn redate_deletions(&mut self, to: UnixMillis, effects: &mut Effects) {
-        for deleted in self.deleted_tenants.values_mut().filter(|it| it.deleted_at > to) {
+        for deleted in self.deleted_tenants.values_mut().filter(|deleted| deleted.deleted_at > to) {
             deleted.deleted_at = to;
             effects.touched.insert(RecordKey::DeletedTenant(deleted.id));
         }
@@ -226,10 +230,11 @@ impl Ledger {
         if self.deleted_tenants.is_empty() {
             return None;
         }
-        let open_before = |tenant| self.deleted_tenants.get(&tenant).and_then(|it| it.open_before);
+        let open_before =
+            |tenant| self.deleted_tenants.get(&tenant).and_then(|deleted| deleted.open_before);
         let is_cleared = |tenant| self.is_deleted(tenant) && open_before(tenant).is_none();
         let is_skipped = |task: &Task| {
-            task.is_open() && open_before(task.tenant).is_some_and(|it| task.sequence >= it)
+            task.is_open() && open_before(task.tenant).is_some_and(|first| task.sequence >= first)
         };
         let keys = self.api_keys.values().map(|key| key.tenant);
         let mut with_access = keys.chain(self.webhooks.keys().map(|(tenant, _)| *tenant));

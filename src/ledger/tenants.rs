@@ -22,14 +22,17 @@ impl Ledger {
         if self.tenant_named(name.as_str()).is_some() {
             return Err(Rejection::TenantExists);
         }
-        let uncleared = self.deleted_tenants.values().filter(|it| !it.is_cleared()).count();
+        let uncleared =
+            self.deleted_tenants.values().filter(|deleted| !deleted.is_cleared()).count();
         check_limit(self.tenants.len() + uncleared, Policy::TENANTS_MAX, LimitedResource::Tenants)?;
-        self.check_room_for_usage()?;
+        self.check_capacity_for_usage()?;
         // No number is used again, because the archive refers to it.
         let latest = self.tenants.keys().next_back().max(self.deleted_tenants.keys().next_back());
         let id = TenantId(latest.unwrap_or(&TenantId::DEFAULT).0 + 1);
         self.bind_workers(id, name, effects);
-        let (name, quota, created_at) = (name.clone(), quota.clone(), self.meta.now);
+        let name = name.clone();
+        let quota = quota.clone();
+        let created_at = self.meta.now;
         self.tenants.insert(id, Tenant { id, name, quota, created_at });
         self.update_turn(id);
         effects.touched.insert(RecordKey::Tenant(id));
@@ -66,8 +69,8 @@ impl Ledger {
         }
         let now = self.meta.now;
         let count = self.api_keys_of(key.tenant).count();
-        let room = check_limit(count, Policy::KEYS_PER_TENANT_MAX, LimitedResource::ApiKeys);
-        if let Err(full) = room {
+        let capacity = check_limit(count, Policy::KEYS_PER_TENANT_MAX, LimitedResource::ApiKeys);
+        if let Err(full) = capacity {
             let ended = self.api_keys_of(key.tenant).filter(|key| !key.is_valid(now));
             let oldest = ended.min_by_key(|key| (key.created_at, key.id)).ok_or(full)?.id;
             self.forget_key(oldest, effects);
@@ -150,9 +153,9 @@ impl Ledger {
 
     #[must_use]
     pub fn tenant_named(&self, name: &str) -> Option<Tenant> {
-        let is_it = |tenant: &Tenant| tenant.name.as_str() == name;
-        let added = self.tenants.values().find(|tenant| is_it(tenant)).cloned();
-        added.or_else(|| self.tenant(TenantId::DEFAULT).filter(is_it))
+        let is_wanted = |tenant: &Tenant| tenant.name.as_str() == name;
+        let added = self.tenants.values().find(|tenant| is_wanted(tenant)).cloned();
+        added.or_else(|| self.tenant(TenantId::DEFAULT).filter(is_wanted))
     }
 
     /// All tenants, ordered by number.

@@ -75,7 +75,9 @@ impl Ledger {
     /// The finished task that retention deletes next, and when. `None` if the archive still needs
     /// that task.
     fn next_to_forget(&self) -> Option<(UnixMillis, (UnixMillis, TaskId))> {
-        let (now, policy, index) = (self.meta.now, &self.meta.policy, &self.index);
+        let now = self.meta.now;
+        let policy = &self.meta.policy;
+        let index = &self.index;
         let is_surplus = index.finished.len() as u64 > policy.retention_count;
         let oldest = index.finished.first().copied();
         let by_age = index.ageing.firsts().map(|(retention, task)| {
@@ -91,10 +93,10 @@ impl Ledger {
             // A ledger that has been busy for a while is full of results. Cancelled and overdue
             // tasks therefore have their own share. Without it they would be deleted the moment
             // they end, before the client could read their status.
-            self.surplus_of_results().map(|task| (self.may_make_room_at(task), task))
+            self.surplus_of_results().map(|task| (self.may_make_space_at(task), task))
         };
         let by_bytes = [self.surplus_of_signals(), self.surplus_of_labels()].into_iter().flatten();
-        let by_bytes = by_bytes.map(|task| (self.may_make_room_at(task), task));
+        let by_bytes = by_bytes.map(|task| (self.may_make_space_at(task), task));
         let due = by_age
             .chain(by_count)
             .chain(by_bytes)
@@ -119,11 +121,11 @@ impl Ledger {
             .iter()
             .filter(|(tenant, tasks)| tasks.len() as u64 + unread.count_of(**tenant) > share);
         let oldest = above_share.filter_map(|(_, tasks)| tasks.first().copied());
-        oldest.min_by_key(|task| (self.may_make_room_at(*task), *task))
+        oldest.min_by_key(|task| (self.may_make_space_at(*task), *task))
     }
 
     /// When a result has stayed for its tenant's minimum.
-    fn may_make_room_at(&self, (at, id): (UnixMillis, TaskId)) -> UnixMillis {
+    fn may_make_space_at(&self, (at, id): (UnixMillis, TaskId)) -> UnixMillis {
         let min_ms = self.task(id).map_or(0, |task| self.retention_min_ms(task.tenant));
         self.reaches_age_at(at, min_ms)
     }
@@ -133,11 +135,11 @@ impl Ledger {
     fn next_result(&self) -> Option<(UnixMillis, TaskId)> {
         let results = &self.index.results;
         let largest = self.next_of(results)?;
-        if !self.index.ageing.has_exceptions() || self.may_make_room_at(largest) <= self.meta.now {
+        if !self.index.ageing.has_exceptions() || self.may_make_space_at(largest) <= self.meta.now {
             return Some(largest);
         }
         let others = results.oldest_of_each(self.share_of(self.meta.policy.retention_count));
-        others.chain([largest]).min_by_key(|task| self.may_make_room_at(*task).max(self.meta.now))
+        others.chain([largest]).min_by_key(|task| self.may_make_space_at(*task).max(self.meta.now))
     }
 
     /// The task that must make room. It belongs to the tenant with the most tasks, so that no
@@ -180,7 +182,8 @@ impl Ledger {
     /// Rejects a submission if the ledger holds as many results as it may, and the oldest is too
     /// recent to be deleted. A client must have the time to retry, and to read why its task failed.
     pub(super) fn check_results(&self, tenant: TenantId) -> Result<(), Rejection> {
-        let (policy, results) = (&self.meta.policy, &self.index.results);
+        let policy = &self.meta.policy;
+        let results = &self.index.results;
         if self.is_full_of_recent_results()
             && !self.is_within_share(results.count_of(tenant), policy.retention_count)
         {
@@ -193,14 +196,16 @@ impl Ledger {
     /// Whether the ledger holds as many results as it may, and can delete none of them yet.
     #[must_use]
     pub fn is_full_of_recent_results(&self) -> bool {
-        let (policy, results) = (&self.meta.policy, &self.index.results);
+        let policy = &self.meta.policy;
+        let results = &self.index.results;
         self.rules.keeps_recent_results()
             && results.count >= policy.retention_count
-            && self.next_result().is_some_and(|task| self.may_make_room_at(task) > self.meta.now)
+            && self.next_result().is_some_and(|task| self.may_make_space_at(task) > self.meta.now)
     }
 
     fn forget_lost_workers(&mut self, effects: &mut Effects) {
-        let (now, age_ms) = (self.meta.now, self.meta.policy.retention_age_ms);
+        let now = self.meta.now;
+        let age_ms = self.meta.policy.retention_age_ms;
         let is_old = |lost_at| self.reaches_age_at(lost_at, age_ms) <= now;
         let old: Vec<WorkerId> = self
             .workers
@@ -212,7 +217,7 @@ impl Ledger {
             .take(Policy::SWEEP_MAX)
             .collect();
         for id in old {
-            match self.rules.has_departures() {
+            match self.rules.has_shutdowns() {
                 true => self.unlist_worker(&id, effects),
                 false => self.forget_worker(id, effects),
             }

@@ -25,14 +25,16 @@ impl Ledger {
 
     /// Whether this task's tenant is at least halfway to being refused for its unread proofs.
     #[must_use]
-    pub fn is_short_of_room_for_unread(&self, id: TaskId) -> bool {
-        let (unread, limit) = (&self.index.unread, self.meta.policy.retention_count);
+    pub fn is_short_of_capacity_for_unread(&self, id: TaskId) -> bool {
+        let unread = &self.index.unread;
+        let limit = self.meta.policy.retention_count;
         let is_short = |tenant| !self.is_within_share(2 * unread.count_of(tenant), limit);
         2 * unread.count >= limit && self.tasks.get(&id).is_some_and(|task| is_short(task.tenant))
     }
 
     pub(super) fn check_unread(&self, tenant: TenantId) -> Result<(), Rejection> {
-        let (own, limit) = (self.index.unread.count_of(tenant), self.meta.policy.retention_count);
+        let own = self.index.unread.count_of(tenant);
+        let limit = self.meta.policy.retention_count;
         if self.is_full_of_unread_proofs() && !self.is_within_share(own, limit) {
             return Err(Rejection::LimitReached { what: LimitedResource::UnreadProofs, limit });
         }
@@ -65,6 +67,6 @@ impl Ledger {
     /// Whether a task was deleted, although the archive may still have it.
     #[must_use]
     pub fn is_being_deleted(&self, tenant: TenantId, id: TaskId) -> bool {
-        self.outbox.places.contains_key(&OutboxItem::DeletedTask(tenant, id))
+        self.outbox.positions.contains_key(&OutboxItem::DeletedTask(tenant, id))
     }
 }

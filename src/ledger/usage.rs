@@ -134,7 +134,7 @@ impl Ledger {
     }
 
     /// Rejects a new tenant if its usage would need the place of a deleted one's.
-    pub(super) fn check_room_for_usage(&self) -> Result<(), Rejection> {
+    pub(super) fn check_capacity_for_usage(&self) -> Result<(), Rejection> {
         check_limit(self.usage_table.tenants(), TENANTS_WITH_USAGE_MAX, LimitedResource::Tenants)
     }
 

@@ -44,7 +44,8 @@ impl UsedBlob {
 
 impl fmt::Display for UsedBlob {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (digest, circuit) = (self.id.digest, &self.circuit);
+        let digest = self.id.digest;
+        let circuit = &self.circuit;
         match self.task {
             Some(task) => write!(f, "the input {digest} of task {task} ({circuit})"),
             None => write!(f, "the file {digest} of {circuit}"),

@@ -28,9 +28,10 @@ impl Ledger {
     pub(super) fn put_circuit(&mut self, put: &PutCircuit, effects: &mut Effects) -> Decision {
         let PutCircuit { circuit: new, key, replace, .. } = put;
         self.check_form_of(put)?;
-        let (known, known_key) = (self.user_circuits.get(&new.id), self.circuits.get(&new.id));
+        let known = self.user_circuits.get(&new.id);
+        let known_key = self.circuits.get(&new.id);
         if known == Some(new)
-            && (key.is_none() || known_key.is_none_or(|it| Some(it) == key.as_ref()))
+            && (key.is_none() || known_key.is_none_or(|known| Some(known) == key.as_ref()))
         {
             return key.as_ref().map_or(Ok(Reply::Done), |key| self.register_circuit(key, effects));
         }
@@ -51,17 +52,20 @@ impl Ledger {
             }
         }
         if self.rules.records_blobs() {
-            self.check_stored_files(new.id.tenant(), new.files().map(|it| (it.digest, it.bytes)))?;
+            self.check_stored_files(
+                new.id.tenant(),
+                new.files().map(|file| (file.digest, file.bytes)),
+            )?;
             if key.is_none() {
-                self.check_room_for_keys(new.id.tenant())?;
+                self.check_capacity_for_keys(new.id.tenant())?;
             }
         } else {
             // The files of the version that is replaced stop counting when its open tasks end.
-            let bytes = |circuit: &UserCircuit| circuit.files().map(|it| it.bytes).sum::<u64>();
+            let bytes = |circuit: &UserCircuit| circuit.files().map(|file| file.bytes).sum::<u64>();
             let more = bytes(new).saturating_sub(known.map_or(0, bytes));
             self.check_stored_bytes(new.id.tenant(), more)?;
         }
-        self.check_room_for_version(put)?;
+        self.check_capacity_for_version(put)?;
         let keeps = self.rules.keeps_revisions();
         let revision = keeps.then(|| self.next_revision(&new.id, new.fingerprint(), effects));
         self.install_version(put, revision, effects);
@@ -130,12 +134,13 @@ impl Ledger {
     }
 
     /// Checks the limits for the versions that cannot be deleted. Each tenant always has its share.
-    pub(super) fn check_room_for_version(&self, put: &PutCircuit) -> Result<(), Rejection> {
+    pub(super) fn check_capacity_for_version(&self, put: &PutCircuit) -> Result<(), Rejection> {
         let id = &put.circuit.id;
         let needed = || self.all_versions().filter(|version| self.is_needed(version));
         self.check_count(needed().map(|version| &version.id), id, Policy::CIRCUITS_MAX)?;
         let more = bytes_of(&put.circuit, put.key.as_ref());
-        let (mut all, mut of_tenant) = (more, more);
+        let mut all = more;
+        let mut of_tenant = more;
         for version in needed() {
             all += self.bytes_of_version(version);
             if version.id.tenant() == id.tenant() {
@@ -191,7 +196,8 @@ impl Ledger {
     /// Deletes former versions that no task of the ledger refers to. With an archive, which may
     /// have their tasks, only the oldest are deleted, and only when a limit is reached.
     pub(super) fn forget_versions(&mut self, effects: &mut Effects) {
-        let (mut count, mut bytes) = (0, 0);
+        let mut count = 0;
+        let mut bytes = 0;
         let mut unused = Vec::new();
         for version in self.all_versions() {
             let size = self.bytes_of_version(version);
@@ -202,8 +208,8 @@ impl Ledger {
         }
         unused.sort();
         for (after, id, size) in unused.into_iter().take(Policy::SWEEP_MAX) {
-            let has_room = count < Policy::CIRCUITS_MAX && bytes < VERSION_BYTES_MAX;
-            if has_room && self.outbox.state.policy.is_some() {
+            let has_capacity = count < Policy::CIRCUITS_MAX && bytes < VERSION_BYTES_MAX;
+            if has_capacity && self.outbox.state.policy.is_some() {
                 return;
             }
             (count, bytes) = (count - 1, bytes - size);
@@ -275,7 +281,10 @@ impl Ledger {
     /// Whether the version is the current one, or the ledger has one of its tasks.
     fn is_needed(&self, version: &CircuitVersion) -> bool {
         let tasks = &self.index.of_circuits.all;
-        version.former.as_ref().is_none_or(|it| tasks.has(&version.id, version.after, it.until))
+        version
+            .former
+            .as_ref()
+            .is_none_or(|former| tasks.has(&version.id, version.after, former.until))
     }
 
     fn has_open_tasks(&self, id: &CircuitId, after: u64, until: u64) -> bool {
@@ -300,7 +309,7 @@ impl Ledger {
             key.verifying_key == verifying_key
                 && key.constraint_digest == circuit.constraints.digest
         };
-        let former = || self.former_keys.get(&Circuit::place_of(verifying_key, &task.circuit));
+        let former = || self.former_keys.get(&Circuit::position_of(verifying_key, &task.circuit));
         (key.is_some_and(is_its_key) || former().is_some_and(is_its_key)).then_some(circuit)
     }
 
@@ -311,7 +320,8 @@ impl Ledger {
             let mut versions = self.versions.get(&key.id).into_iter().flat_map(BTreeMap::values);
             versions.any(|version| {
                 let content = self.content_of(version);
-                content.is_some_and(|(it, _)| it.constraints.digest == key.constraint_digest)
+                content
+                    .is_some_and(|(circuit, _)| circuit.constraints.digest == key.constraint_digest)
             })
         };
         let is_of_another = |key: &Circuit| {
@@ -326,16 +336,19 @@ impl Ledger {
     /// The latest version of a user's circuit that has this key, or else the same constraints.
     #[must_use]
     pub fn circuit_with_key(&self, key: &Circuit) -> Option<&UserCircuit> {
-        let current = self.user_circuits.get(&key.id).map(|it| (it, self.circuits.get(&key.id)));
+        let current =
+            self.user_circuits.get(&key.id).map(|circuit| (circuit, self.circuits.get(&key.id)));
         let former = self.versions.get(&key.id).into_iter().flat_map(|all| all.values().rev());
         let former = former.filter_map(|version| version.former.as_ref());
-        let all = current.into_iter().chain(former.map(|it| (&it.circuit, it.key.as_ref())));
-        let has_it =
+        let all = current
+            .into_iter()
+            .chain(former.map(|version| (&version.circuit, version.key.as_ref())));
+        let is_present =
             |own: Option<&Circuit>| own.is_some_and(|own| own.verifying_key == key.verifying_key);
         let fitting = all.filter(|(circuit, own)| {
-            has_it(*own) || circuit.constraints.digest == key.constraint_digest
+            is_present(*own) || circuit.constraints.digest == key.constraint_digest
         });
-        fitting.min_by_key(|(_, own)| !has_it(*own)).map(|(circuit, _)| circuit)
+        fitting.min_by_key(|(_, own)| !is_present(*own)).map(|(circuit, _)| circuit)
     }
 
     /// Names the version of a task, or without one the circuit's current version.
@@ -357,7 +370,10 @@ impl Ledger {
     /// The key with which an open task is proved.
     #[must_use]
     pub fn key_of(&self, task: &Task) -> Option<&Circuit> {
-        match self.version_at(&task.circuit, task.sequence).and_then(|it| it.former.as_ref()) {
+        match self
+            .version_at(&task.circuit, task.sequence)
+            .and_then(|version| version.former.as_ref())
+        {
             Some(former) => former.key.as_ref(),
             None => self.circuits.get(&task.circuit),
         }
@@ -376,7 +392,8 @@ impl Ledger {
     /// The versions of a circuit that open tasks or new tasks can have.
     pub(super) fn versions_in_use(&self, id: &CircuitId) -> impl Iterator<Item = &CircuitVersion> {
         let versions = self.versions.get(id).into_iter().flat_map(BTreeMap::values);
-        versions.filter(|version| version.former.as_ref().is_none_or(|it| it.has_open_tasks))
+        versions
+            .filter(|version| version.former.as_ref().is_none_or(|former| former.has_open_tasks))
     }
 
     /// What a worker needs for the owner's tasks of a circuit.

@@ -123,7 +123,8 @@ impl Ledger {
     /// Whether no worker that may get the task is active, although none was lost after this time.
     pub fn is_fleet_off(&self, task: &Task, since: UnixMillis) -> bool {
         let access = self.access(task.tenant);
-        let is_off = |it: &Worker| it.state != WorkerState::Active && it.lost_at <= Some(since);
+        let is_off =
+            |worker: &Worker| worker.state != WorkerState::Active && worker.lost_at <= Some(since);
         self.workers.values().filter(|worker| access.admits(&worker.id, &task.circuit)).all(is_off)
     }
 

@@ -38,7 +38,7 @@ impl Ledger {
             return Err(Rejection::StaleIncarnation(id));
         }
         if !self.workers.contains_key(&id) {
-            self.make_room_for_worker(effects)?;
+            self.make_space_for_worker(effects)?;
         }
         self.take_back_from_earlier_life(&id, effects);
         self.workers.insert(id.clone(), record);
@@ -51,7 +51,7 @@ impl Ledger {
     /// If the maximum number of workers is registered, deletes the worker that was lost first.
     /// Workers that have left, or whose latest change the archive does not have yet, are deleted
     /// only if there is no other. If no worker is lost, the new worker is rejected.
-    fn make_room_for_worker(&mut self, effects: &mut Effects) -> Result<(), Rejection> {
+    fn make_space_for_worker(&mut self, effects: &mut Effects) -> Result<(), Rejection> {
         let Err(full) =
             check_limit(self.workers.len(), Policy::WORKERS_MAX, LimitedResource::Workers)
         else {

@@ -39,7 +39,8 @@ pub fn api_request(schema: TokenStream, item: TokenStream) -> TokenStream {
     let mut item: ItemStruct = parse_macro_input!(item);
     let (names, values): (Vec<_>, Vec<_>) = item.fields.iter_mut().map(decoder).unzip();
     let client = is_shared(&item).then(|| quote!(#[derive(Default, serde::Serialize)]));
-    let (name, item) = (item.ident.clone(), with_schema(schema, item));
+    let name = item.ident.clone();
+    let item = with_schema(schema, item);
     TokenStream::from(quote! {
         #client #item
 
@@ -59,10 +60,13 @@ pub fn api_request(schema: TokenStream, item: TokenStream) -> TokenStream {
 
 /// A field's names in JSON, and the initialiser that takes it from `fields`.
 fn decoder(field: &mut Field) -> (Tokens, Tokens) {
-    let decode = match field.attrs.extract_if(.., |it| it.path().is_ident("decode")).next() {
-        Some(attribute) => attribute.parse_args().unwrap_or_else(syn::Error::into_compile_error),
-        None => quote!(zkpnet_api::fields::FromJson::from_json),
-    };
+    let decode =
+        match field.attrs.extract_if(.., |attribute| attribute.path().is_ident("decode")).next() {
+            Some(attribute) => {
+                attribute.parse_args().unwrap_or_else(syn::Error::into_compile_error)
+            }
+            None => quote!(zkpnet_api::fields::FromJson::from_json),
+        };
     let Field { ident, ty, .. } = &*field;
     if serde_option(field, "flatten").is_some() {
         let inner = quote!(<#ty as zkpnet_api::fields::FromFields>);
@@ -91,7 +95,7 @@ fn object(schema: TokenStream, mut item: ItemStruct) -> TokenStream {
 }
 
 fn with_schema(schema: TokenStream, mut item: ItemStruct) -> Tokens {
-    if item.attrs.extract_if(.., |it| it.path().is_ident("keep_nulls")).count() == 0 {
+    if item.attrs.extract_if(.., |attribute| attribute.path().is_ident("keep_nulls")).count() == 0 {
         for field in item.fields.iter_mut().filter(|field| is_option(field)) {
             field.attrs.push(parse_quote!(#[serde(skip_serializing_if = "Option::is_none")]));
             field.attrs.push(parse_quote!(#[schema(nullable = false)]));
@@ -106,14 +110,14 @@ fn is_shared(item: &ItemStruct) -> bool {
 }
 
 fn is_option(field: &Field) -> bool {
-    matches!(&field.ty, Type::Path(ty) if ty.path.segments.iter().any(|it| it.ident == "Option"))
+    matches!(&field.ty, Type::Path(ty) if ty.path.segments.iter().any(|segment| segment.ident == "Option"))
 }
 
 fn serde_option(field: &Field, name: &str) -> Option<Meta> {
-    let attributes = field.attrs.iter().filter(|it| it.path().is_ident("serde"));
+    let attributes = field.attrs.iter().filter(|attribute| attribute.path().is_ident("serde"));
     let parse = Punctuated::<Meta, Token![,]>::parse_terminated;
     attributes
-        .flat_map(|it| it.parse_args_with(parse))
+        .flat_map(|attribute| attribute.parse_args_with(parse))
         .flatten()
-        .find(|it| it.path().is_ident(name))
+        .find(|meta| meta.path().is_ident(name))
 }

@@ -40,7 +40,7 @@ fn report(event: &Event<'_>) {
                 tracing::info!("{event}");
             }
         }
-        Event::NoRoom(card) => count_fault(card, &DeviceError::OutOfMemory),
+        Event::NoSpace(card) => count_fault(card, &DeviceError::OutOfMemory),
         Event::Fault(card, error) => count_fault(card, error),
         Event::Unusable(_) => tracing::warn!("{event}"),
     }

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
-use zkpnet_actors::coordinator::disk_room::LOOK_EVERY;
+use zkpnet_actors::coordinator::disk_space::LOOK_EVERY;
 use zkpnet_actors::coordinator::handover::hand_over_when_low;
 use zkpnet_actors::runtime::Loops;
 use zkpnet_base::tls::{ClusterToken, Purpose, TlsFiles, TlsMaterial};
@@ -44,7 +44,8 @@ pub fn run_coordinator(loaded: Loaded) -> anyhow::Result<ExitCode> {
     process::within_system(async move {
         let grace = loaded.config.shutdown.grace;
         let start = async {
-            let (config, metrics) = (&loaded.config, process::install_metrics()?);
+            let config = &loaded.config;
+            let metrics = process::install_metrics()?;
             let exporter =
                 process::start_tracing(config, "coordinator", config.coordinator.id.as_str())?;
             let node = Coordinator::start(config, NodeFiles::from_config(&loaded), metrics).await?;
@@ -85,7 +86,8 @@ impl Coordinator {
         let transport = bind(config, &files, &security)?;
         let settings = Arc::new(member_settings(config));
         let Joined { node, awaits_vote } = raft::join(&settings, &transport).await?;
-        let (raft_config, address) = (parts::raft_config(node, config), settings.address.clone());
+        let raft_config = parts::raft_config(node, config);
+        let address = settings.address.clone();
         let (raft, events) = RaftService::start_at(raft_config, transport.clone(), address).await?;
         raft.set_about(about(config, &settings));
         if let Some(tls) = security.tls.clone() {
@@ -189,7 +191,7 @@ fn has_committed(raft: &RaftService) -> bool {
 
 fn voters(raft: &RaftService) -> Vec<NodeId> {
     let members = raft.members().into_iter();
-    members.filter(|member| member.standing == MemberRole::Voter).map(|member| member.id).collect()
+    members.filter(|member| member.role == MemberRole::Voter).map(|member| member.id).collect()
 }
 
 /// Whether the voters that do not refuse this node are no majority.

@@ -12,7 +12,7 @@ use tokio::sync::mpsc;
 use zkpnet_actors::coordinator::archivist::{Archivist, ArchivistHandle};
 use zkpnet_actors::coordinator::circuits::CircuitService;
 use zkpnet_actors::coordinator::cluster_service::ClusterService;
-use zkpnet_actors::coordinator::disk_room::enough_room;
+use zkpnet_actors::coordinator::disk_space::enough_capacity;
 use zkpnet_actors::coordinator::files::{self, Blobs, BucketLink, BucketParts, Peers};
 use zkpnet_actors::coordinator::key_keeper::{
     KeyKeeper, KeyKeeperHandle, KeyMaker, KeygenExecutor,
@@ -67,7 +67,7 @@ impl Files {
         make_folder(&config.storage.keys_dir)?;
         let store = Store::in_keys_dir(&config.storage.keys_dir)?;
         let least = config.storage.free_bytes_min.bytes();
-        store.keep_free(least, enough_room(least) - least);
+        store.keep_free(least, enough_capacity(least) - least);
         let bucket = BucketParts::open(&config.bucket, Note::in_folder(&config.raft.data_dir));
         Ok(Self { key_file, store, bucket: bucket.map_err(NodeError::Config)? })
     }
@@ -128,12 +128,12 @@ async fn start_key_keeper(
     supervisor: &SupervisorHandle,
     raft_node: &RaftNodeHandle,
     blobs: &Blobs,
-    workshop: Option<Arc<dyn KeygenExecutor>>,
+    executor: Option<Arc<dyn KeygenExecutor>>,
 ) -> KeyKeeperHandle {
     let preload = parts::preload(config);
     let mut key_maker = KeyMaker::from(CpuPool::fair("key-maker", 1, KEY_QUEUE));
-    if let Some(workshop) = workshop {
-        key_maker = key_maker.within(workshop);
+    if let Some(executor) = executor {
+        key_maker = key_maker.within(executor);
     }
     KeyKeeper::launch(
         supervisor,
@@ -179,7 +179,8 @@ async fn start_senders(
     data_key: &DataKey,
     circuits: &CircuitService,
 ) -> Result<(ArchivistHandle, WebhooksHandle), NodeError> {
-    let (archive, id) = (parts::archive(config)?, config.coordinator.id.as_str().to_owned());
+    let archive = parts::archive(config)?;
+    let id = config.coordinator.id.as_str().to_owned();
     let archivist =
         Archivist::launch(supervisor, raft_node.clone(), raft.clone(), archive, id).await;
     let write_body = http::message_writer(circuits.clone());
@@ -218,11 +219,13 @@ impl Core {
         files: Files,
         raft: RaftService,
         events: EventStream,
-        workshop: Option<Arc<dyn KeygenExecutor>>,
+        executor: Option<Arc<dyn KeygenExecutor>>,
     ) -> Result<Self, NodeError> {
-        let (key_file, store) = (files.key_file.clone(), files.store.clone());
+        let key_file = files.key_file.clone();
+        let store = files.store.clone();
         let data_key = key_file.keys.clone();
-        let ((supervisor, given_up), readiness) = (Supervisor::launch(), Readiness::starting());
+        let (supervisor, given_up) = Supervisor::launch();
+        let readiness = Readiness::starting();
         let raft_node = RaftNode::launch(&supervisor, raft.clone(), events).await;
         let verifier = Verifier::launch(&supervisor, verifier_pool(config)).await;
         let registry = start_registry(config, &supervisor, &raft_node, &verifier, &data_key).await;
@@ -230,7 +233,7 @@ impl Core {
         let scheduler =
             Scheduler::launch(&supervisor, raft_node.clone(), registry.clone(), policy).await;
         // Only `dev` and the demo make proofs, and so keys, in the coordinator's process.
-        let is_dev = workshop.is_some();
+        let is_dev = executor.is_some();
         let (blobs, files, circuits) =
             start_file_services(config, &supervisor, &raft, &raft_node, files, is_dev).await;
         let (archivist, webhooks) =
@@ -248,7 +251,7 @@ impl Core {
             verifier,
             scheduler,
             archivist,
-            room: parts::disk_room(config, &loops),
+            capacity: parts::watch_disk_space(config, &loops),
             reducer: CpuPool::fair("reducer", 1, REDUCER_QUEUE),
             tree_builder: CpuPool::fair("tree-builder", 1, TREE_QUEUE),
             data_key,
@@ -256,10 +259,10 @@ impl Core {
             requirements: parts::requirements(config),
         };
         let tasks = Tasks::launch(&supervisor, parts).await;
-        let tasks = tasks.watching(parts::patience(config));
+        let tasks = tasks.watching(parts::wait_limit(config));
         tasks.announce(&config.raft, readiness.files().clone());
         Ok(Self {
-            keys: start_key_keeper(config, &supervisor, &raft_node, &blobs, workshop).await,
+            keys: start_key_keeper(config, &supervisor, &raft_node, &blobs, executor).await,
             cluster: ClusterService::new(raft_node.clone(), blobs),
             raft,
             raft_node,

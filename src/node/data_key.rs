@@ -33,7 +33,8 @@ pub(super) struct KeyFile {
 impl KeyFile {
     /// Opens the file. Only the default one is created, because a configured name may be mistyped.
     pub(super) fn open(config: &Config) -> Result<Self, DataKeyError> {
-        let (path, marker) = (path(config), marker(config));
+        let path = path(config);
+        let marker = marker(config);
         if config.storage.key_file.is_some() {
             path.metadata().map_err(|source| DataKeyError::Io { path: path.clone(), source })?;
         } else if !path.exists() {
@@ -51,7 +52,9 @@ impl KeyFile {
             facts.sealing_key = Some(keys.key_fingerprint());
             facts.data_keys = Some(keys.key_fingerprints());
         });
-        let (own_node, own_raft, keys) = (node.clone(), raft.clone(), self.keys.clone());
+        let own_node = node.clone();
+        let own_raft = raft.clone();
+        let keys = self.keys.clone();
         loops.spawn("resealer", move || async move {
             loop {
                 resealer::run(own_node.clone(), own_raft.clone(), keys.clone()).await;
@@ -62,7 +65,8 @@ impl KeyFile {
         let own_node = node.clone();
         let keys = self.keys.clone();
         loops.spawn("held inputs", move || held_inputs::run(own_node, keys));
-        let (node, raft) = (node.clone(), raft.clone());
+        let node = node.clone();
+        let raft = raft.clone();
         loops.spawn("data key reload", move || self.follow(raft, node));
     }
 

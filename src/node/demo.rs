@@ -105,7 +105,8 @@ impl RunningNode for Node {
 }
 
 pub(super) async fn start_node(loaded: &Loaded) -> Result<Node, NodeError> {
-    let (config, metrics) = (&loaded.config, install_metrics()?);
+    let config = &loaded.config;
+    let metrics = install_metrics()?;
     let exporter = start_tracing(config, "dev", config.coordinator.id.as_str())?;
     let node = Node::start_watching(config, NodeFiles::from_config(loaded), metrics).await?;
     process::start_loops(&node.core.loops, exporter);
@@ -115,7 +116,8 @@ pub(super) async fn start_node(loaded: &Loaded) -> Result<Node, NodeError> {
 
 /// A box with the addresses of the node.
 fn greeting(node: &Node, loaded: &Loaded) -> String {
-    let (url, config) = (parts::url(&loaded.config, node.addr()), &loaded.config);
+    let url = parts::url(&loaded.config, node.addr());
+    let config = &loaded.config;
     let mut lines = vec![
         format!("zkpnet {} dev: everything in one process", env!("CARGO_PKG_VERSION")),
         String::new(),

@@ -11,7 +11,7 @@ use std::time::Instant;
 use zkpnet_actors::runtime::Loops;
 use zkpnet_base::finding::Finding;
 use zkpnet_base::reload::{FileChecks, LOOK_EVERY, Watch};
-use zkpnet_base::tls::{Flaw, TlsMaterial};
+use zkpnet_base::tls::{Defect, TlsMaterial};
 use zkpnet_config::{Config, ConfigError, LoadRequest, Loaded, Origin, Role, check_files};
 use zkpnet_raft::RaftService;
 use zkpnet_sealing::DataKey;
@@ -71,7 +71,8 @@ impl NodeFiles {
         checks: &FileChecks,
         certificates: impl IntoIterator<Item = TlsMaterial>,
     ) {
-        let (checks, certificates) = (checks.clone(), Vec::from_iter(certificates));
+        let checks = checks.clone();
+        let certificates = Vec::from_iter(certificates);
         process::watch_certificates(loops, certificates.clone());
         let folders = self.written_folders();
         if !folders.is_empty() {
@@ -79,9 +80,11 @@ impl NodeFiles {
             loops.spawn_thread("write check", move |goes_on| writes.run(&folders, goes_on));
         }
         loops.spawn_thread("file check", move |goes_on| {
-            let (settings, mut logged) = (reloaded_files(&self.config), Causes::new());
+            let settings = reloaded_files(&self.config);
+            let mut logged = Causes::new();
             while goes_on() {
-                let (began, causes) = (Instant::now(), self.look());
+                let began = Instant::now();
+                let causes = self.look();
                 let mut found = BTreeMap::new();
                 for (setting, error) in &causes {
                     if logged.get(setting) != Some(error) {
@@ -93,7 +96,9 @@ impl NodeFiles {
                     }
                     found.insert(setting.clone(), FileChecks::unusable(setting));
                 }
-                found.extend(settings.iter().filter_map(|it| out_of_date(it, &certificates)));
+                found.extend(
+                    settings.iter().filter_map(|setting| out_of_date(setting, &certificates)),
+                );
                 checks.update(&settings, found, began);
                 logged = causes;
                 std::thread::sleep(LOOK_EVERY);
@@ -203,8 +208,8 @@ fn out_of_date(
     all: &[TlsMaterial],
 ) -> Option<(String, Finding)> {
     let mut flaws = all.iter().filter(|tls| tls.files().cert == *file).flat_map(TlsMaterial::flaws);
-    let flaw = flaws.find(|flaw| matches!(flaw, Flaw::Expired | Flaw::NotYetValid))?;
-    let detail = format!("{setting}: {flaw}, so new connections fail");
+    let defect = flaws.find(|defect| matches!(defect, Defect::Expired | Defect::NotYetValid))?;
+    let detail = format!("{setting}: {defect}, so new connections fail");
     Some(((*setting).to_owned(), Finding::warning("certificate_invalid", detail)))
 }
 

@@ -27,7 +27,8 @@ pub fn run_gateway(loaded: Loaded) -> anyhow::Result<ExitCode> {
     within_system(async move {
         let mut signals = Signals::listen()?;
         parts::raise_file_limit();
-        let (config, watched) = (&loaded.config, NodeFiles::from_config(&loaded));
+        let config = &loaded.config;
+        let watched = NodeFiles::from_config(&loaded);
         let readiness = Readiness::starting();
         let metrics = install_metrics()?;
         let instance = config.http.host.with_port(config.http.port);

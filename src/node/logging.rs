@@ -92,7 +92,8 @@ fn write(kind: LineKind, text: &[u8]) {
 
 /// Replaces the standard hook, which would wait for standard error without a limit.
 fn report_panic(panic: &PanicHookInfo<'_>) {
-    let (thread, backtrace) = (std::thread::current(), Backtrace::capture());
+    let thread = std::thread::current();
+    let backtrace = Backtrace::capture();
     let mut text = format!("thread '{}' {panic}\n", thread.name().unwrap_or("<unnamed>"));
     if backtrace.status() == BacktraceStatus::Captured {
         text += &format!("stack backtrace:\n{backtrace}\n");

@@ -45,14 +45,16 @@ impl NodeMetrics {
     }
 
     fn peers(&self, page: &mut Page) {
-        let (own, reports) = (self.raft.node(), self.raft.peer_reports());
+        let own = self.raft.node();
+        let reports = self.raft.peer_reports();
         let members = self.raft.members();
-        let count = |standing| members.iter().filter(|member| member.standing == standing).count();
-        let by_standing =
+        let count = |role| members.iter().filter(|member| member.role == role).count();
+        let by_role =
             [("voter", count(MemberRole::Voter)), ("learner", count(MemberRole::Learner))];
-        page.by_label(&table::RAFT_MEMBERS, by_standing);
+        page.by_label(&table::RAFT_MEMBERS, by_role);
         let hanging = self.raft.hanging_members();
-        let hangs = members.iter().map(|it| (&it.name, u64::from(hanging.contains(&it.name))));
+        let hangs =
+            members.iter().map(|member| (&member.name, u64::from(hanging.contains(&member.name))));
         page.by_label(&table::RAFT_MEMBER_HANGS, hangs);
         let peers = || members.iter().filter(|member| member.id != own);
         let age = |id| reports.get(&id).map(|(_, age)| *age);

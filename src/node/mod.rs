@@ -175,12 +175,12 @@ impl Node {
         let (raft, events) = start_raft(config).await?;
         parts::build_proving_threads(config);
         let ledger = raft.clone();
-        let find = move |name: &str| ledger.with_ledger(|it| CurrentCircuit::find(it, name));
+        let find = move |name: &str| ledger.with_ledger(|state| CurrentCircuit::find(state, name));
         let prover = parts::prover(files.store.clone(), config)?;
         let prover = Arc::new(prover.with_programs(programs::installed(config, find.clone())?));
         // This process makes keys as well as proofs. Both share the same memory limits.
-        let workshop: Arc<dyn KeygenExecutor> = prover.clone();
-        let core = Core::start(config, files, raft, events, Some(workshop)).await?;
+        let executor: Arc<dyn KeygenExecutor> = prover.clone();
+        let core = Core::start(config, files, raft, events, Some(executor)).await?;
 
         let slots = parts::slots(config);
         let profile = parts::profile(config)?;

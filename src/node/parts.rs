@@ -6,10 +6,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use zkpnet_actors::coordinator::archivist::ArchiveParts;
 use zkpnet_actors::coordinator::circuits::{CircuitLimits, CircuitSettings};
-use zkpnet_actors::coordinator::disk_room::DiskRoom;
+use zkpnet_actors::coordinator::disk_space::DiskSpace;
 use zkpnet_actors::coordinator::raft_node::RaftNodeHandle;
 use zkpnet_actors::coordinator::requirements::Requirements;
-use zkpnet_actors::coordinator::tasks::Patience;
+use zkpnet_actors::coordinator::tasks::WaitLimits;
 use zkpnet_actors::coordinator::worker_registry::LeaseTimes;
 use zkpnet_actors::runtime::Loops;
 use zkpnet_actors::runtime::SupervisorHandle;
@@ -151,12 +151,12 @@ pub(super) fn lease_times(config: &Config) -> LeaseTimes {
     LeaseTimes {
         lease: config.tasks.lease_duration,
         attempt_max: config.tasks.attempt_time_max,
-        stall_max: patience(config).stall_max(),
+        stall_max: wait_limit(config).stall_max(),
     }
 }
 
-pub(super) const fn patience(config: &Config) -> Patience {
-    Patience {
+pub(super) const fn wait_limit(config: &Config) -> WaitLimits {
+    WaitLimits {
         wait: config.cluster.worker_wait,
         lease: config.tasks.lease_duration,
         backup_age_max: config.cluster.backup_age_max,
@@ -164,12 +164,12 @@ pub(super) const fn patience(config: &Config) -> Patience {
 }
 
 /// Starts to monitor the free space on the disk with Raft's files.
-pub(super) fn disk_room(config: &Config, loops: &Loops) -> DiskRoom {
+pub(super) fn watch_disk_space(config: &Config, loops: &Loops) -> DiskSpace {
     // Makes the metric visible before the first refusal.
     table::STORAGE_REFUSALS.counter(&[]).increment(0);
     let folder = config.raft.data_dir.clone();
     let probe = move || disk_space(&folder).map(|space| space.free_bytes);
-    DiskRoom::watch_in(loops, config.storage.free_bytes_min.bytes(), probe)
+    DiskSpace::watch_in(loops, config.storage.free_bytes_min.bytes(), probe)
 }
 
 /// Number of threads for all proofs together.
@@ -404,7 +404,8 @@ pub(super) fn access(
 ) -> Result<Access, NodeError> {
     let provider = identity_provider(&config.auth)?;
     let access = Access::new(config.auth.required, provider, move || data_key.login_secret());
-    let (uses, raft) = (access.clone(), raft.clone());
+    let uses = access.clone();
+    let raft = raft.clone();
     loops.spawn("record of API key uses", move || uses.store_uses(raft));
     Ok(access)
 }
@@ -416,7 +417,8 @@ fn identity_provider(auth: &AuthConfig) -> Result<Option<IdentityProvider>, Node
     else {
         return Ok(None);
     };
-    let (tenant_claim, role_claim) = (auth.jwt_tenant_claim.clone(), auth.jwt_role_claim.clone());
+    let tenant_claim = auth.jwt_tenant_claim.clone();
+    let role_claim = auth.jwt_role_claim.clone();
     let subjects = auth.jwt_subjects.iter().filter_map(|grant| {
         let role = KeyRole::ALL.into_iter().find(|role| role.as_str() == grant.role)?;
         Some((grant.subject.clone(), (grant.tenant.clone(), role)))

@@ -49,7 +49,8 @@ pub fn run_worker(loaded: Loaded) -> anyhow::Result<ExitCode> {
     process::within_system(async move {
         let grace = loaded.config.shutdown.grace;
         let start = async {
-            let (config, metrics) = (&loaded.config, process::install_metrics()?);
+            let config = &loaded.config;
+            let metrics = process::install_metrics()?;
             let exporter = process::start_tracing(config, "worker", config.worker.id.as_str())?;
             let node = WorkerNode::start(config, NodeFiles::from_config(&loaded), metrics).await?;
             process::start_loops(&node.loops, exporter);
@@ -130,11 +131,13 @@ impl WorkerNode {
 
         let (prover, prover_pool) = start_prover(config, &supervisor, store, &coordinator).await?;
         let spool = Spool::of(data_dir, &profile.worker);
-        let (worker_id, capacity) = (profile.worker.to_string(), profile.capacity);
+        let worker_id = profile.worker.to_string();
+        let capacity = profile.capacity;
         let session =
             Session::launch(&supervisor, profile.clone(), coordinator.clone(), prover_pool.clone())
                 .await;
-        let (loops, leader) = (Loops::new(&supervisor), Arc::new(coordinator.clone()));
+        let loops = Loops::new(&supervisor);
+        let leader = Arc::new(coordinator.clone());
         Preparer { profile, session: session.clone(), prover, leader }.start(&loops);
         match spool.read() {
             Ok(proofs) => session.resume(proofs),
@@ -145,7 +148,8 @@ impl WorkerNode {
         }
 
         let readiness = Readiness::starting();
-        let (pool, ready) = (prover_pool, readiness.clone());
+        let pool = prover_pool;
+        let ready = readiness.clone();
         let state = web::Data::new(PageState {
             worker_id,
             capacity,
@@ -196,7 +200,8 @@ impl RunningNode for WorkerNode {
     }
 
     fn quit(&self, limit: Duration) -> process::Quit {
-        let (session, spool) = (self.session.clone(), self.spool.clone());
+        let session = self.session.clone();
+        let spool = self.spool.clone();
         Box::pin(async move {
             // SIGKILL may follow, and a proof may be finished during the wait.
             store_unreported(&session, &spool);

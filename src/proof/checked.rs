@@ -55,8 +55,8 @@ mod tests {
     #[test]
     fn a_check_shows_its_own_bytes_key_and_inputs_and_no_others() {
         let proof = ProofBytes::try_from([7u8; 192].as_slice()).unwrap();
-        let (key, inputs) =
-            (Digest::of(b"key"), vec![Bytes32::new([1; 32]), Bytes32::new([2; 32])]);
+        let key = Digest::of(b"key");
+        let inputs = vec![Bytes32::new([1; 32]), Bytes32::new([2; 32])];
         let checked = CheckedProof::new(proof, key, inputs.clone(), Duration::ZERO);
         assert!(checked.shows(proof.as_bytes(), &key, &inputs));
         let mut other = *proof.as_bytes();

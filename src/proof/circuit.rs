@@ -49,8 +49,12 @@ pub struct NamedFiles {
 
 impl NamedFiles {
     pub const fn from_input(input: &CircuitInput) -> Option<Self> {
-        let CircuitInput::User(it) = input else { return None };
-        Some(Self { constraints: it.constraints, generator: it.generator, symbols: it.symbols })
+        let CircuitInput::User(user) = input else { return None };
+        Some(Self {
+            constraints: user.constraints,
+            generator: user.generator,
+            symbols: user.symbols,
+        })
     }
 }
 
@@ -63,13 +67,14 @@ impl CircuitDef {
             return Some(Self { key, witness, constraints: None, symbols: None, points, external });
         };
         let witness = generator.map_or(WitnessSource::Supplied, WitnessSource::Generator);
-        let constraints = Some(constraints).filter(|it| *it != key);
+        let constraints = Some(constraints).filter(|digest| *digest != key);
         Some(Self { key, witness, constraints, symbols, points, external })
     }
 
     /// The same circuit, for proofs with these programs. A prover program reads no prepared points.
     pub fn with(self, programs: Programs<'_>) -> Self {
-        let (witness, prover) = (programs.witness.is_some(), programs.prover.is_some());
+        let witness = programs.witness.is_some();
+        let prover = programs.prover.is_some();
         let points = self.points.filter(|_| !prover);
         Self { points, external: External { witness, prover }, ..self }
     }
@@ -88,13 +93,14 @@ impl CircuitDef {
 
     pub(crate) fn sources(&self, path: impl Fn(Digest) -> PathBuf) -> Sources {
         let [r1cs, wasm, sym] = [self.constraints, self.generator(), self.symbols]
-            .map(|file| file.map(|it| path(it).into()));
+            .map(|file| file.map(|digest| path(digest).into()));
         Sources { r1cs, wasm, sym, compiled: None }
     }
 
     /// The memory for loading a circuit whose key is a `.zkey`, and for one proof.
     pub fn memory(&self, path: impl Fn(Digest) -> PathBuf) -> Result<u64, LoadError> {
-        let (mut sources, key) = (self.sources(&path), path(self.key));
+        let mut sources = self.sources(&path);
+        let key = path(self.key);
         sources.wasm.take_if(|_| self.external.witness);
         match self.external.prover {
             true => memory_beside_program(&sources, &key),
@@ -103,7 +109,8 @@ impl CircuitDef {
     }
 
     pub fn shares_a_file_with(&self, other: &Self) -> bool {
-        self.key == other.key || self.files().any(|file| other.files().any(|it| it == file))
+        self.key == other.key
+            || self.files().any(|file| other.files().any(|other_file| other_file == file))
     }
 }
 

@@ -34,8 +34,8 @@ pub enum FileError {
     #[error(
         "the file needs {} MiB, and the disk has room for {} MiB{}",
         bytes.div_ceil(1 << 20),
-        room_bytes >> 20,
+        free_bytes >> 20,
         if *keeps_reserve { " above storage.free_bytes_min" } else { "" }
     )]
-    NoRoom { bytes: u64, room_bytes: u64, keeps_reserve: bool },
+    NoSpace { bytes: u64, free_bytes: u64, keeps_reserve: bool },
 }

@@ -16,13 +16,13 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 use zkpnet_circom::Curve;
+use zkpnet_failpoints::{Failpoint, is_failpoint_enabled};
 use zkpnet_gpu::cards::{Cards, Fallback};
 use zkpnet_groth16::PrepareError;
 use zkpnet_groth16::bls12_381::witness_of;
 use zkpnet_groth16::circom::tables::Tables;
 use zkpnet_groth16::circom::{Backend as _, Proof};
 use zkpnet_ledger::Digest;
-use zkpnet_planted::{Failpoint, is_failpoint_enabled};
 use zkpnet_prover::{Circuit, Loader, TestKeys};
 use zkpnet_witness::{CodeCache, Limits};
 

@@ -57,11 +57,13 @@ fn the_key_of_a_merkle_circuit_is_bellmans_byte_for_byte() {
     let ours = ProvingKey::generate(circuit, &mut ChaCha20Rng::seed_from_u64(1)).unwrap();
     let mut rng = ChaCha20Rng::seed_from_u64(1);
     let [alpha, beta, gamma, delta, tau] = std::array::from_fn(|_| Scalar::random(&mut rng));
-    let (g1, g2) = (G1Projective::generator(), G2Projective::generator());
+    let g1 = G1Projective::generator();
+    let g2 = G2Projective::generator();
     let blank = AnyCircuit::blank(circuit);
     let theirs: Parameters<Bls12> =
         generate_parameters(blank, g1, g2, alpha, beta, gamma, delta, tau).unwrap();
-    let (mut our_bytes, mut their_bytes) = (Vec::new(), Vec::new());
+    let mut our_bytes = Vec::new();
+    let mut their_bytes = Vec::new();
     ours.write(&mut our_bytes).unwrap();
     theirs.write(&mut their_bytes).unwrap();
     assert!(our_bytes.len() > 100_000);
@@ -77,7 +79,8 @@ fn both_engines_and_our_prover_make_the_same_bytes_before_they_are_blinded() {
     let convert = |x: Scalar| bls12_381::Scalar::from_repr(x.to_repr()).unwrap();
     for index in [0, 4] {
         let input = input(5, index);
-        let (r, s) = (Scalar::ZERO, Scalar::ZERO);
+        let r = Scalar::ZERO;
+        let s = Scalar::ZERO;
         let our_circuit = AnyCircuit::with_input(circuit, &input).unwrap();
         let expected = create_proof(our_circuit.clone(), &ours, r, s).unwrap();
         let expected = ProofBytes::from(&expected);

@@ -32,10 +32,11 @@ mod tests {
 
     #[test]
     fn the_lengths_of_the_pieces_make_no_difference() {
-        let bytes: Vec<u8> = (0..3 * BATCH_BYTES + 5).map(|place| (place % 251) as u8).collect();
+        let bytes: Vec<u8> =
+            (0..3 * BATCH_BYTES + 5).map(|position| (position % 251) as u8).collect();
         for length in [999, BATCH_BYTES / 2, BATCH_BYTES, 2 * BATCH_BYTES + 1, bytes.len()] {
             let mut hasher = BatchingHasher::default();
-            bytes.chunks(length).for_each(|piece| hasher.update(piece));
+            bytes.chunks(length).for_each(|chunk| hasher.update(chunk));
             assert_eq!(hasher.finalize(), blake3::hash(&bytes), "{length}");
         }
     }

@@ -48,12 +48,12 @@ impl Clock {
     /// members' reports correct it later.
     pub(super) fn new(
         wall: fn() -> UnixMillis,
-        patience: Duration,
+        wait_limit: Duration,
         settling: Duration,
         ledger: UnixMillis,
     ) -> Self {
         let time = if ledger == UnixMillis(0) { wall() } else { ledger };
-        Self { wall, carried: Arc::new(Mutex::new(ClockState::new(time, patience, settling))) }
+        Self { wall, carried: Arc::new(Mutex::new(ClockState::new(time, wait_limit, settling))) }
     }
 
     /// The cluster's time as this node estimates it.
@@ -90,7 +90,7 @@ struct ClockState {
     /// When this leader set its own time back while the ledger's clock was still ahead.
     turned_back_at: Option<Instant>,
     /// How long a large difference must last before it is corrected.
-    patience: Duration,
+    wait_limit: Duration,
     /// How long commands with the old, later time may still be in flight after the time was set
     /// back.
     settling: Duration,
@@ -121,14 +121,14 @@ pub(super) enum Change {
 }
 
 impl ClockState {
-    fn new(time: UnixMillis, patience: Duration, settling: Duration) -> Self {
+    fn new(time: UnixMillis, wait_limit: Duration, settling: Duration) -> Self {
         Self {
             time,
             since: Instant::now(),
             is_known: false,
             off_since: None,
             turned_back_at: None,
-            patience,
+            wait_limit,
             settling,
         }
     }
@@ -192,7 +192,7 @@ impl ClockState {
         }
         let off_since = *self.off_since.get_or_insert(now);
         let is_ledger_ahead = seen.ledger > time;
-        if now.saturating_duration_since(off_since) < self.patience
+        if now.saturating_duration_since(off_since) < self.wait_limit
             || is_ledger_ahead && !seen.is_ledger_correctable
         {
             return None;

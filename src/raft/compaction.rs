@@ -87,7 +87,8 @@ async fn await_receivers(engine: &Engine, config: &RaftConfig, snapshot: Option<
         && log.bytes_after(snapshot.map(|id| id.index)) < bytes_max
     {
         tokio::time::sleep(PURGE_EVERY).await;
-        let (now, kept) = (applied(), index(log.last()).saturating_sub(config.log_entries_kept));
+        let now = applied();
+        let kept = index(log.last()).saturating_sub(config.log_entries_kept);
         receivers.retain(|id, _| now.get(id).is_some_and(|applied| *applied < kept));
     }
 }

@@ -161,7 +161,8 @@ mod tests {
 
     #[test]
     fn what_a_process_did_after_it_was_asked_is_no_evidence_against_it() {
-        let (shown, known) = (progress(4, (4, 19)), progress(4, (4, 20)));
+        let shown = progress(4, (4, 19));
+        let known = progress(4, (4, 20));
         let outdated = judge_progress(Some(known), shown).unwrap_err();
         assert!(outdated.is_said_of(&shown));
         assert!(!outdated.is_said_of(&known));

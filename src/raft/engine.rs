@@ -34,7 +34,7 @@ pub(super) struct Engine {
     pub(super) addresses: Arc<Addresses>,
     pub(super) timing: Timing,
     pub(super) peers: PeerReports,
-    pub(super) proposal_room: ProposalBudget,
+    pub(super) proposal_capacity: ProposalBudget,
     /// Only one change of members or transfer of leadership runs at a time.
     pub(super) changes: tokio::sync::Mutex<()>,
 }
@@ -93,7 +93,7 @@ impl Engine {
                 id,
                 name: member.name.clone(),
                 address: member.address.clone(),
-                standing: if is_voter { MemberRole::Voter } else { MemberRole::Learner },
+                role: if is_voter { MemberRole::Voter } else { MemberRole::Learner },
                 store: member.store,
                 matched: matched.map(LogIndex),
                 lag: last
@@ -108,8 +108,8 @@ impl Engine {
     /// committed, but they are published some time after a change was applied. So this takes the
     /// newer of both.
     pub(super) fn newest_membership(&self) -> StoredMembership {
-        let (applied, published) =
-            (self.stores.ledger.membership(), (*self.metrics.borrow().membership_config).clone());
+        let applied = self.stores.ledger.membership();
+        let published = (*self.metrics.borrow().membership_config).clone();
         if published.log_id() > applied.log_id() { published } else { applied }
     }
 
@@ -128,7 +128,7 @@ pub struct MemberStatus {
     pub name: String,
     /// Address of its Raft port.
     pub address: String,
-    pub standing: MemberRole,
+    pub role: MemberRole,
     pub store: Option<StoreId>,
     /// The newest entry that the member is known to have. Only the leader knows this.
     pub matched: Option<LogIndex>,
@@ -337,7 +337,7 @@ pub struct RaftConfig {
     pub wall_clock: fn() -> UnixMillis,
     /// How long the wall clocks of a majority must differ from the cluster's time by more than a
     /// minute before the leader corrects it.
-    pub clock_patience: Duration,
+    pub clock_wait_limit: Duration,
     /// Maximum number of entries whose events wait for the reader of
     /// [`EventStream`](super::EventStream).
     pub events_waiting_max: u32,
@@ -379,7 +379,7 @@ impl RaftConfig {
             erase_every: Duration::from_secs(30 * 60),
             rules_max: RulesVersion::NEWEST,
             wall_clock,
-            clock_patience: Duration::from_secs(60),
+            clock_wait_limit: Duration::from_secs(60),
             events_waiting_max: 8192,
             shutdown_time_limit: Duration::from_secs(10),
             hand_over_time_limit: Duration::from_secs(2),

@@ -29,7 +29,7 @@ const SPARE_BYTES: u64 = 256 << 20;
 #[derive(Debug, thiserror::Error)]
 enum ErasureError {
     #[error("its disk has no room for a copy of the ledger")]
-    NoRoom,
+    NoSpace,
     #[error("it installs a snapshot, or has lost its files")]
     Unfit,
     #[error("it does not finish a snapshot")]
@@ -69,7 +69,7 @@ pub(super) async fn run(local: Arc<LocalNode>, config: RaftConfig) {
     let mut failing_since = None;
     loop {
         let began = Instant::now();
-        let Err(hindrance) = eraser.round().await else {
+        let Err(blocker) = eraser.round().await else {
             failing_since = None;
             *local.erasure_finding.lock() = None;
             // A ledger that needs the whole interval still leaves the disk some rest.
@@ -78,10 +78,10 @@ pub(super) async fn run(local: Arc<LocalNode>, config: RaftConfig) {
             continue;
         };
         if failing_since.get_or_insert(began).elapsed() >= config.erase_every {
-            let detail = format!("deleted inputs stay on its disk, because {hindrance}");
+            let detail = format!("deleted inputs stay on its disk, because {blocker}");
             *local.erasure_finding.lock() = Some(Finding::warning("inputs_unerased", detail));
         }
-        match hindrance {
+        match blocker {
             ErasureError::Rewrite(error) => {
                 tracing::warn!(%error, "deleted inputs are not erased now")
             }
@@ -93,20 +93,21 @@ pub(super) async fn run(local: Arc<LocalNode>, config: RaftConfig) {
 
 impl Eraser {
     async fn round(&self) -> Result<(), ErasureError> {
-        let (local, began) = (&self.local, Instant::now());
+        let local = &self.local;
+        let began = Instant::now();
         let unerased = self.blocking(|local, _| {
             let truncations = local.stores.log.take_truncations();
             Ok(local.stores.ledger.unerased_with(truncations)?)
         });
         let Some(Unerased { deletions, applied }) = unerased.await? else { return Ok(()) };
         self.await_members(applied).await;
-        let _turn = local.file_upkeep.lock().await;
+        let _turn = local.file_maintenance.lock().await;
         if local.stores.log.is_lost() || local.is_rewriting_ledger() {
             return Err(ErasureError::Unfit);
         }
         let directory = self.directory.clone();
-        if !self.blocking(move |local, _| has_room(local, &directory, applied)).await? {
-            return Err(ErasureError::NoRoom);
+        if !self.blocking(move |local, _| has_capacity(local, &directory, applied)).await? {
+            return Err(ErasureError::NoSpace);
         }
         snapshot_up_to(local, applied).await.ok_or(ErasureError::NoSnapshot)?;
         purge_up_to(local, applied).await.ok_or(ErasureError::NoPurge)?;
@@ -125,8 +126,8 @@ impl Eraser {
         let deadline = Instant::now() + self.pause;
         while Instant::now() < deadline {
             let applied = local.peers.map_reachable(PeerReports::AGE_MAX, |peer| peer.applied.0);
-            let has_it = |id| id == local.node || applied.get(&id) >= Some(&entry.index);
-            if local.membership().1.into_keys().all(has_it) {
+            let is_present = |id| id == local.node || applied.get(&id) >= Some(&entry.index);
+            if local.membership().1.into_keys().all(is_present) {
                 return;
             }
             tokio::time::sleep(local.timing.heartbeat).await;
@@ -137,14 +138,15 @@ impl Eraser {
         &self,
         work: impl FnOnce(&LocalNode, &AtomicBool) -> Result<T, RewriteError> + Send + 'static,
     ) -> Result<T, RewriteError> {
-        let (local, stop) = (self.local.clone(), self.stop.0.clone());
+        let local = self.local.clone();
+        let stop = self.stop.0.clone();
         let done = tokio::task::spawn_blocking(move || work(&local, &stop)).await;
         done.unwrap_or(Err(RewriteError::Interrupted))
     }
 }
 
 /// Whether the snapshot and the copies fit. A snapshot that does not would stop the node. Blocks.
-fn has_room(local: &LocalNode, directory: &Path, purged: LogId) -> Result<bool, RewriteError> {
+fn has_capacity(local: &LocalNode, directory: &Path, purged: LogId) -> Result<bool, RewriteError> {
     let kept = local.stores.ledger.used_bytes()? + local.stores.log.bytes_after(Some(purged.index));
     Ok(disk_space(directory).is_none_or(|space| space.free_bytes >= 2 * kept + SPARE_BYTES))
 }

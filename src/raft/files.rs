@@ -277,7 +277,9 @@ fn make(path: &Path) -> Result<(), StoreError> {
     }
     let made = guarded(&half_made, || Ok(Database::builder().create(&half_made)))?;
     drop(made.map_err(|error| not_opened(path, error))?);
-    zkpnet_system::open_for_upkeep(&half_made).and_then(|file| file.sync_all()).map_err(failed)?;
+    zkpnet_system::open_for_maintenance(&half_made)
+        .and_then(|file| file.sync_all())
+        .map_err(failed)?;
     // A hard link fails if another process has created the file meanwhile. A rename would replace
     // that file.
     match std::fs::hard_link(&half_made, path) {

@@ -28,7 +28,7 @@ const FORGET_AFTER: Duration = Duration::from_secs(3600);
 #[derive(Debug)]
 pub(super) struct Watch {
     pub(super) probes: LivenessProbes,
-    pub(super) patience: Duration,
+    pub(super) wait_limit: Duration,
 }
 
 #[derive(Debug, Default)]
@@ -135,7 +135,8 @@ mod tests {
 
     #[test]
     fn the_rest_doubles_with_each_hang_up_to_its_limit_and_an_hour_resets_it() {
-        let (mut now, second) = (Instant::now(), Duration::from_secs(1));
+        let mut now = Instant::now();
+        let second = Duration::from_secs(1);
         let mut history = History { reported_at: now, earlier: 0 };
         for minutes in [1, 2, 4, 8, 16, 16] {
             // The reports of one hang count once.
@@ -155,7 +156,9 @@ mod tests {
 
     #[test]
     fn only_the_probes_of_a_hanging_member_report_a_hang() {
-        let (sender, receiver, id) = (Hangs::default(), Hangs::default(), NodeId(2));
+        let sender = Hangs::default();
+        let receiver = Hangs::default();
+        let id = NodeId(2);
         receiver.note_probe(Some(id), &sender.for_probe(PeerReport::default()));
         sender.set_own(true);
         let report = sender.for_probe(PeerReport { node: id, ..PeerReport::default() });

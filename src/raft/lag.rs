@@ -106,9 +106,9 @@ impl Lag {
         advance.stall.note((lacks && !may_rest).then_some((own, advance.arrived_bytes)), step);
     }
 
-    fn is_overdue(&self, place: usize) -> bool {
+    fn is_overdue(&self, position: usize) -> bool {
         let waited = |(_, since): &(u64, Duration)| self.now.saturating_sub(*since);
-        self.owed.get(place).is_some_and(|entry| waited(entry) >= self.behind_max)
+        self.owed.get(position).is_some_and(|entry| waited(entry) >= self.behind_max)
     }
 
     pub(super) const fn stall(&self) -> Duration {

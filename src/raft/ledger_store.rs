@@ -203,7 +203,8 @@ impl LedgerStore {
         let table = view.open_table(RECORDS).map_err(file.failed("reading"))?;
         for item in table.iter().map_err(file.failed("reading"))? {
             let (key, value) = item.map_err(file.failed("reading"))?;
-            let (key, value) = (key.value(), value.value());
+            let key = key.value();
+            let value = value.value();
             each(key, value, codec::decode(value).map_err(damaged(file, "records", key))?);
         }
         Ok(())
@@ -330,7 +331,8 @@ pub(super) fn load(file: &DatabaseFile) -> Result<(Ledger, Progress), StoreError
         let record: StoredRecord =
             codec::decode(value.value()).map_err(damaged(file, "records", key.value()))?;
         if record.key() != key.value() {
-            let (found, own) = (hex::encode(key.value()), hex::encode(record.key()));
+            let found = hex::encode(key.value());
+            let own = hex::encode(record.key());
             return Err(file.inconsistent(format!("record {found} holds {own}")));
         }
         Ok(Some(record))

@@ -51,7 +51,7 @@ pub(super) struct LocalNode {
     pub(super) lag: Arc<Mutex<Lag>>,
     pub(super) is_compacting: AtomicBool,
     /// A compaction and an erasure take turns.
-    pub(super) file_upkeep: tokio::sync::Mutex<()>,
+    pub(super) file_maintenance: tokio::sync::Mutex<()>,
     pub(super) erasure_finding: Mutex<Option<Finding>>,
     pub(super) snapshot_time_limit: Duration,
     pub(super) snapshot_bytes_max: u64,
@@ -94,7 +94,7 @@ impl LocalNode {
             store_bytes: AtomicU64::new(0),
             lag: Arc::new(Mutex::new(Lag::new(config.behind_max))),
             is_compacting: AtomicBool::new(false),
-            file_upkeep: tokio::sync::Mutex::default(),
+            file_maintenance: tokio::sync::Mutex::default(),
             erasure_finding: Mutex::default(),
             snapshot_time_limit: config.snapshot_time_limit,
             snapshot_bytes_max: config.snapshot_bytes_max,
@@ -105,7 +105,7 @@ impl LocalNode {
             fact_sources: Mutex::default(),
             clock: Clock::new(
                 config.wall_clock,
-                config.clock_patience,
+                config.clock_wait_limit,
                 config.proposal_time_limit,
                 engine.stores.ledger.with(|ledger| ledger.now()),
             ),

@@ -176,15 +176,15 @@ impl PeerClient {
         heartbeat: AppendEntriesRequest<TypeConfig>,
         limit: Duration,
     ) -> Waited {
-        if let Ok(answer) = tokio::time::timeout(limit / 2, sending.reply()).await {
-            return Waited::Answered(answer);
+        if let Ok(response) = tokio::time::timeout(limit / 2, sending.reply()).await {
+            return Waited::Answered(response);
         }
         if heartbeat.prev_log_id.is_none() {
             // openraft has no reply that means "the peer is alive, but has no entries yet".
             return Waited::Answered(sending.reply().await);
         }
         let heard = tokio::select! {
-            answer = sending.reply() => return Waited::Answered(answer),
+            response = sending.reply() => return Waited::Answered(response),
             heard = self.call(PeerRequest::AppendEntries(heartbeat), limit) => heard,
         };
         match heard {
@@ -205,7 +205,8 @@ impl Link {
         last: LogId,
         limit: Duration,
     ) -> Result<AppendEntriesResponse<NodeId>, CallError> {
-        let (vote, after) = (request.vote, request.prev_log_id);
+        let vote = request.vote;
+        let after = request.prev_log_id;
         let heartbeat = AppendEntriesRequest {
             vote,
             prev_log_id: after,
@@ -214,7 +215,8 @@ impl Link {
         };
         self.sending.take_if(|sending| !sending.begins(&request, last));
         let entries_limit = limit + self.more_for(after, last);
-        let (way, sending) = (&self.way, &mut self.sending);
+        let way = &self.way;
+        let sending = &mut self.sending;
         let sending = sending.get_or_insert_with(|| {
             let reply = way.call(PeerRequest::AppendEntries(request), entries_limit);
             Sending { vote, after, last, reply: Mutex::new(reply) }
@@ -235,7 +237,7 @@ impl Link {
                 }
                 Err(self.way.error(RPCTypes::AppendEntries, &error))
             }
-            Waited::Answered(answer) => match self.way.appended(answer)? {
+            Waited::Answered(response) => match self.way.appended(response)? {
                 AppendEntriesResponse::Success if sent < last => {
                     Ok(AppendEntriesResponse::PartialSuccess(Some(sent)))
                 }
@@ -246,7 +248,8 @@ impl Link {
 
     /// The additional time for these entries.
     fn more_for(&self, after: Option<LogId>, last: LogId) -> Duration {
-        let (from, to) = (after.map(|id| id.index), Some(last.index));
+        let from = after.map(|id| id.index);
+        let to = Some(last.index);
         let bytes = self.log.bytes_after(from).saturating_sub(self.log.bytes_after(to));
         let bytes = u32::try_from(bytes).unwrap_or(u32::MAX);
         PER_BYTE.saturating_mul(bytes).saturating_mul(self.slowness).min(ENTRIES_LIMIT_MAX)
@@ -271,16 +274,16 @@ impl RaftNetwork<TypeConfig> for Link {
         request: InstallSnapshotRequest<TypeConfig>,
         _: RPCOption,
     ) -> Result<InstallSnapshotResponse<NodeId>, CallError<InstallSnapshotError>> {
-        let answer = loop {
+        let response = loop {
             let chunk = PeerRequest::InstallSnapshot(request.clone());
             match self.way.call(chunk, self.chunk_time_limit).await {
                 Err(TransportError::Failed { reason, .. }) if reason == STILL_INSTALLING => {
                     tokio::time::sleep(self.retry_pause).await;
                 }
-                answer => break answer,
+                response => break response,
             }
         };
-        match answer {
+        match response {
             Ok(PeerReply::InstallSnapshot(Ok(reply))) => Ok(reply),
             Ok(PeerReply::InstallSnapshot(Err(error))) => Err(RPCError::RemoteError(
                 RemoteError::new(self.way.target, RaftError::APIError(error)),

@@ -38,7 +38,8 @@ struct Sample {
 
 impl OpenFile {
     pub(super) fn new(file: File, path: &Path) -> io::Result<Self> {
-        let (inode, path) = (FileId::of(&file)?, path.to_owned());
+        let inode = FileId::of(&file)?;
+        let path = path.to_owned();
         let file = FileBackend::new(file);
         Ok(Self(Arc::new(Inner { file, path, inode, samples: Mutex::default() })))
     }

@@ -29,7 +29,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(60);
 const GAIN_MIN: u64 = 4 << 20;
 const GAIN_MIN_IF_LOW: u64 = 1 << 20;
 /// While the disk has room, the ledger must stay small for this long. A queue may fill again.
-const PATIENCE: Duration = Duration::from_secs(10);
+const WAIT_LIMIT: Duration = Duration::from_secs(10);
 /// The most that is compacted while clients wait for it.
 const QUICK_BYTES_MAX: u64 = 128 << 20;
 /// How long a member waits for its turn. The compaction of another one may hang.
@@ -81,7 +81,7 @@ impl Planner {
     /// The time until the next measurement, if the last one `took` this long.
     fn pause(&self, took: Duration, is_low: bool) -> Duration {
         let share = if is_low { MEASURE_SHARE_IF_LOW } else { MEASURE_SHARE };
-        let longest = if is_low || self.due_since.is_some() { PATIENCE } else { PAUSE_MAX };
+        let longest = if is_low || self.due_since.is_some() { WAIT_LIMIT } else { PAUSE_MAX };
         (took * share).clamp(MEASURE_EVERY, longest)
     }
 
@@ -113,7 +113,7 @@ impl Planner {
         let least = sizes.used.max(GAIN_MIN);
         let has_shrunk = of_ledger.max(of_log).min(peak - sizes.used) >= least;
         self.due_since = has_shrunk.then(|| self.due_since.unwrap_or(now));
-        let is_due = now.duration_since(self.due_since?) >= PATIENCE;
+        let is_due = now.duration_since(self.due_since?) >= WAIT_LIMIT;
         is_due.then_some(Plan { ledger: of_ledger >= least, log: of_log >= GAIN_MIN })
     }
 
@@ -196,7 +196,7 @@ impl Files {
 
     /// Returns whether all of the plan was carried out.
     async fn carry_out(&self, plan: Plan, sizes: Sizes, takes_turns: bool) -> bool {
-        let _turn = self.local.file_upkeep.lock().await;
+        let _turn = self.local.file_maintenance.lock().await;
         (!plan.ledger || self.compact_ledger(sizes.used, takes_turns).await)
             && (!plan.log || self.compact_log(sizes.used).await == Some(true))
     }
@@ -266,12 +266,17 @@ mod tests {
 
     #[test]
     fn a_slow_measurement_and_another_members_turn_delay_a_compaction_only_so_long() {
-        let (mut planner, start, slow) = (Planner::default(), Instant::now(), PAUSE_MAX * 10);
-        assert_eq!([false, true].map(|is_low| planner.pause(slow, is_low)), [PAUSE_MAX, PATIENCE]);
+        let mut planner = Planner::default();
+        let start = Instant::now();
+        let slow = PAUSE_MAX * 10;
+        assert_eq!(
+            [false, true].map(|is_low| planner.pause(slow, is_low)),
+            [PAUSE_MAX, WAIT_LIMIT]
+        );
         assert_eq!(planner.plan(mebibytes(2, 130, 120), false, start), None);
-        assert_eq!(planner.pause(slow, false), PATIENCE);
+        assert_eq!(planner.pause(slow, false), WAIT_LIMIT);
         for (waited, waits) in [(Duration::ZERO, true), (TURN_WAIT_MAX, false)] {
-            let now = start + PATIENCE + waited;
+            let now = start + WAIT_LIMIT + waited;
             assert_eq!(planner.plan(mebibytes(2, 130, 120), false, now), BOTH);
             assert_eq!(planner.waits_for_its_turn(now), waits);
         }
@@ -279,9 +284,10 @@ mod tests {
 
     #[test]
     fn the_log_is_compacted_later_if_only_the_ledger_was() {
-        let (mut planner, start) = (Planner::default(), Instant::now());
+        let mut planner = Planner::default();
+        let start = Instant::now();
         assert_eq!(planner.plan(mebibytes(2, 130, 120), false, start), None);
-        let plan = planner.plan(mebibytes(2, 3, 120), false, start + PATIENCE);
+        let plan = planner.plan(mebibytes(2, 3, 120), false, start + WAIT_LIMIT);
         assert_eq!(plan, Some(Plan { ledger: false, log: true }));
     }
 

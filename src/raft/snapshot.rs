@@ -93,7 +93,8 @@ impl<W: Write> SnapshotWriter<W> {
 
     /// Writes the end, and returns the underlying writer.
     pub(super) fn end(mut self) -> Result<W, StoreError> {
-        let (records, bodies) = (self.records.to_le_bytes(), self.bodies.to_le_bytes());
+        let records = self.records.to_le_bytes();
+        let bodies = self.bodies.to_le_bytes();
         self.put(&[KIND_END])?;
         self.put(&records)?;
         self.put(&bodies)?;
@@ -189,8 +190,10 @@ impl<R: Read> SnapshotReader<R> {
             self.end()?;
             return Ok(None);
         }
-        let (key, value) = (self.length(KEY_BYTES_MAX)?, self.length(VALUE_BYTES_MAX)?);
-        let (key, value) = (self.take(key)?, self.take(value)?);
+        let key = self.length(KEY_BYTES_MAX)?;
+        let value = self.length(VALUE_BYTES_MAX)?;
+        let key = self.take(key)?;
+        let value = self.take(value)?;
         codec::open_frame(&value).map_err(|error| {
             self.refused(format!("item {} is damaged: {error}", hex::encode(&key)))
         })?;
@@ -240,7 +243,8 @@ impl<R: Read> SnapshotReader<R> {
                     self.refused(format!("record {} is damaged: {error}", hex::encode(&key)))
                 })?;
                 if record.key() != key {
-                    let (found, own) = (hex::encode(&key), hex::encode(record.key()));
+                    let found = hex::encode(&key);
+                    let own = hex::encode(record.key());
                     return Err(self.refused(format!("record {found} holds {own}")));
                 }
                 return Ok(Some(record));
@@ -250,7 +254,8 @@ impl<R: Read> SnapshotReader<R> {
     }
 
     fn end(&mut self) -> Result<(), StoreError> {
-        let (records, bodies) = (self.count()?, self.count()?);
+        let records = self.count()?;
+        let bodies = self.count()?;
         if (records, bodies) != (self.records, self.bodies) {
             return Err(self.refused(format!(
                 "it claims {records} records and {bodies} bodies, and has {} and {}",
@@ -488,7 +493,9 @@ impl SnapshotDirectory {
     pub(super) fn remove_others(&self) -> Result<(), StoreError> {
         let current = self.current.lock();
         for file in self.files()? {
-            let is_snapshot = file.extension().is_some_and(|it| it == PUBLISHED || it == DAMAGED);
+            let is_snapshot = file
+                .extension()
+                .is_some_and(|extension| extension == PUBLISHED || extension == DAMAGED);
             if is_snapshot && current.as_ref().is_none_or(|(_, kept)| *kept != file) {
                 fs::remove_file(&file).map_err(file_error(&file, "removing"))?;
             }

@@ -142,7 +142,8 @@ mod tests {
 
     #[test]
     fn the_order_of_changes_does_not_matter_and_their_content_does() {
-        let (mut one, mut other) = (StateHash::default(), StateHash::default());
+        let mut one = StateHash::default();
+        let mut other = StateHash::default();
         for number in 0..200 {
             one.change(&key(number), Some(&number.to_le_bytes()));
         }
@@ -161,7 +162,8 @@ mod tests {
 
     #[test]
     fn the_content_of_two_records_cannot_be_swapped_unseen() {
-        let (mut one, mut other) = (StateHash::default(), StateHash::default());
+        let mut one = StateHash::default();
+        let mut other = StateHash::default();
         one.change(&key(1), Some(b"a"));
         one.change(&key(2), Some(b"b"));
         other.change(&key(1), Some(b"b"));

@@ -12,7 +12,7 @@ use super::service::{BatchLimits, Batcher, Control, Inner, Outcomes, Proposal, R
 use super::state_machine::{self, EventStream, LedgerReader, StateMachine};
 use super::transport::{PeerEndpoint, PeerTransport};
 use super::types::{AdminError, LogId, NodeId, Raft, StartError, StorageError, StoreError};
-use super::{compaction, erasure, ledger_upkeep, membership, reclaim, watchdog};
+use super::{compaction, erasure, ledger_maintenance, membership, reclaim, watchdog};
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use openraft::RaftLogReader as _;
@@ -65,8 +65,9 @@ impl RaftService {
         transport: Arc<Addresses>,
     ) -> Result<(Self, EventStream), StartError> {
         config.to_openraft()?;
-        let (node, entry_bytes_max, hand_over_time_limit) =
-            (config.node, config.entry_bytes_max, config.hand_over_time_limit);
+        let node = config.node;
+        let entry_bytes_max = config.entry_bytes_max;
+        let hand_over_time_limit = config.hand_over_time_limit;
         let (proposals, queue) = mpsc::channel(config.proposals_waiting_max as usize);
         let (control, orders) = mpsc::channel(4);
         let (ready, started) = oneshot::channel();
@@ -141,7 +142,8 @@ impl CriticalLoops {
     }
 
     fn spawn_boxed(&self, name: &'static str, work: BoxFuture<'static, ()>) -> JoinHandle<()> {
-        let (raft, log) = (self.raft.clone(), self.log.clone());
+        let raft = self.raft.clone();
+        let log = self.log.clone();
         tokio::spawn(async move {
             if AssertUnwindSafe(work).catch_unwind().await.is_err() {
                 log.note_failure(format!("raft stopped, because its loop \"{name}\" panicked"));
@@ -251,8 +253,8 @@ impl RaftThread {
             critical.spawn("free space", reclaim::run(local.clone(), directory.clone())),
             critical.spawn("erasure", erasure::run(local.clone(), self.config.clone())),
             critical.spawn("membership", membership::look_after(local.clone())),
-            critical.spawn("rules version", ledger_upkeep::raise_rules(local.clone())),
-            critical.spawn("clock", ledger_upkeep::keep_time(local.clone())),
+            critical.spawn("rules version", ledger_maintenance::raise_rules(local.clone())),
+            critical.spawn("clock", ledger_maintenance::keep_time(local.clone())),
             critical.spawn("ledger comparison", membership::compare_ledgers(local.clone())),
             critical.spawn("file sizes", measure_files(local.clone(), directory)),
             critical.spawn("file check", check_files(local.clone())),
@@ -262,8 +264,8 @@ impl RaftThread {
         ];
         let started = Started { local, runtime, status, events };
         // A panic of the publisher closes the status channel, which ends the node.
-        let (batcher, publisher) =
-            (critical.spawn("batcher", batcher.run()), tokio::spawn(publish));
+        let batcher = critical.spawn("batcher", batcher.run());
+        let publisher = tokio::spawn(publish);
         Ok((Running { raft, log, machine, batcher, publisher, tasks }, started))
     }
 
@@ -277,15 +279,18 @@ impl RaftThread {
             addresses: self.transport.clone(),
             timing: Timing::new(&self.config),
             peers: PeerReports::default(),
-            proposal_room: ProposalBudget::new(self.config.proposal_bytes_max),
+            proposal_capacity: ProposalBudget::new(self.config.proposal_bytes_max),
             changes: tokio::sync::Mutex::default(),
         }
     }
 
     async fn serve(&mut self, running: &Running) {
-        let (Running { raft, log, .. }, node) = (running, self.config.node);
-        while let Some(Control::Initialize { members, answer }) = self.control.recv().await {
-            let _ = answer.send(membership::initialize(raft, log, node, members).await);
+        let Running { raft, log, .. } = running;
+        let node = self.config.node;
+        while let Some(Control::Initialize { members, answer: response }) =
+            self.control.recv().await
+        {
+            let _ = response.send(membership::initialize(raft, log, node, members).await);
         }
     }
 
@@ -350,8 +355,9 @@ async fn open(
     config: &RaftConfig,
     sink: state_machine::EventSink,
 ) -> Result<(LogStore, StateMachine), StartError> {
-    let (directory, node, bytes_max) =
-        (config.directory.clone(), config.node, config.snapshot_bytes_max);
+    let directory = config.directory.clone();
+    let node = config.node;
+    let bytes_max = config.snapshot_bytes_max;
     let limits = LogLimits {
         cache_bytes_max: config.log_cache_bytes_max,
         message_bytes_max: config.message_bytes_max,
@@ -365,7 +371,8 @@ async fn open(
             return Err(StartError::Store(StoreError::Outdated { file, reason }));
         }
         let machine = StateMachine::open(&directory, bytes_max, sink)?;
-        let (purged, applied) = (log.progress().purged(), machine.applied());
+        let purged = log.progress().purged();
+        let applied = machine.applied();
         if purged > applied {
             return Err(StartError::Store(StoreError::Inconsistent {
                 file: directory.join("ledger.redb"),
@@ -443,7 +450,8 @@ mod tests {
 
     #[tokio::test]
     async fn a_loop_that_panics_stops_raft_and_is_named_in_the_status() {
-        let (folder, node) = (tempfile::tempdir().unwrap(), NodeId(1));
+        let folder = tempfile::tempdir().unwrap();
+        let node = NodeId(1);
         let transport = InProcessNetwork::default().transport(node);
         let (service, _events) =
             RaftService::start(RaftConfig::new(node, folder.path()), transport).await.unwrap();

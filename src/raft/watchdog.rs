@@ -76,7 +76,8 @@ pub(super) async fn follow_lag(local: Arc<LocalNode>) {
 pub(super) async fn run(local: Arc<LocalNode>, publisher: Weak<watch::Sender<RaftStatus>>) {
     let pulses = Arc::new(AtomicU64::new(0));
     // Each side notices that the other has dropped its sender.
-    let ((_running, aborted), (looking, ended)) = (mpsc::channel::<()>(), oneshot::channel::<()>());
+    let (_running, aborted) = mpsc::channel::<()>();
+    let (looking, ended) = oneshot::channel::<()>();
     let judge = Judge::new(local.clone(), pulses.clone());
     let look = move || {
         look_until(&aborted, judge, &publisher);
@@ -85,7 +86,7 @@ pub(super) async fn run(local: Arc<LocalNode>, publisher: Weak<watch::Sender<Raf
     // The thread starts before the watch, because the runtime may hang by then.
     let thread = std::thread::Builder::new().name(format!("raft-{}-watch", local.node)).spawn(look);
     let assist = async {
-        let interval = local.elections.hangs.watch().await.patience / LOOKS;
+        let interval = local.elections.hangs.watch().await.wait_limit / LOOKS;
         tokio::join!(pulse(&local, &pulses, interval / 2), hand_over(&local, interval))
     };
     tokio::select! {
@@ -106,7 +107,7 @@ fn look_until(
     let local = judge.local.clone();
     loop {
         let watch = local.elections.hangs.watch_if_begun();
-        let interval = watch.map_or(BEGIN_POLL, |watch| watch.patience / LOOKS);
+        let interval = watch.map_or(BEGIN_POLL, |watch| watch.wait_limit / LOOKS);
         if aborted.recv_timeout(interval) != Err(RecvTimeoutError::Timeout) {
             return;
         }
@@ -179,7 +180,7 @@ impl Judge {
 fn last_if_proposals_wait(local: &LocalNode) -> Option<u64> {
     let last = local.stores.log.last();
     let is_idle = last == local.metrics.borrow().last_applied;
-    let has_work = is_idle && local.is_openraft_leader() && !local.proposal_room.is_unused();
+    let has_work = is_idle && local.is_openraft_leader() && !local.proposal_capacity.is_unused();
     last.filter(|_| has_work).map(|id| id.index)
 }
 

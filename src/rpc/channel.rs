@@ -50,7 +50,8 @@ impl Service<Uri> for Dialler {
     }
 
     fn call(&mut self, uri: Uri) -> Dialled {
-        let (socket, tls) = (self.socket, self.tls.clone());
+        let socket = self.socket;
+        let tls = self.tls.clone();
         Box::pin(async move {
             match tokio::time::timeout(CONNECT_LIMIT, dial(&uri, socket, tls)).await {
                 Ok(dialled) => dialled.map(TokioIo::new),

@@ -9,7 +9,7 @@
 //! Every call names the worker's cluster, which `own_cluster` chooses.
 
 use super::channel::channel;
-use super::own_cluster::{OwnCluster, Survey};
+use super::own_cluster::{Discovery, OwnCluster};
 use super::transfer;
 use super::wire::{self, proto};
 use super::{CLUSTER_KEY, LEADER_KEY, MESSAGE_BYTES_MAX, OPEN_KEY, RESTRICTED_KEY};
@@ -29,7 +29,7 @@ use zeroize::Zeroizing;
 use zkpnet_actors::coordinator::circuits::{PreparationCall, PreparationReply};
 use zkpnet_actors::coordinator::worker_registry::{
     Drain, FetchWitness, Heartbeat, Notice, Order, Register, Registered, Report, WorkerLink,
-    WorkerStanding,
+    WorkerStatus,
 };
 use zkpnet_base::client::Addresses;
 use zkpnet_base::tls::{ClusterToken, TlsMaterial};
@@ -58,7 +58,7 @@ const FETCH_LIMIT: Duration = Duration::from_secs(120);
 /// The pause before `Reregister` is sent again to a session whose queue was full.
 const PUSH_PAUSE: Duration = Duration::from_millis(20);
 /// How often a registered worker asks all coordinators while its cluster is in doubt.
-const SURVEY_EVERY: Duration = Duration::from_secs(3);
+const DISCOVERY_EVERY: Duration = Duration::from_secs(3);
 
 #[derive(Clone)]
 pub struct ClientOptions {
@@ -175,7 +175,8 @@ impl RemoteCoordinator {
     }
 
     async fn open(&self, request: &Register) -> Result<Registered, CallError> {
-        let (shared, asked) = (&self.0, self.0.cluster_id());
+        let shared = &self.0;
+        let asked = self.0.cluster_id();
         let message = wire::register_message(request, shared.held_digests());
         let call = async |mut client: WorkerClient<Channel>| {
             let response = client.work(shared.request(message)).await.map_err(|status| {
@@ -216,7 +217,7 @@ impl RemoteCoordinator {
     }
 
     /// Begins to fetch a blob.
-    async fn pieces(
+    async fn chunks(
         &self,
         address: &str,
         request: proto::FetchKeyRequest,
@@ -228,9 +229,9 @@ impl RemoteCoordinator {
         // A coordinator that hangs must not use up the time in which another one could send the
         // key.
         let mut client = client(&connection.channel);
-        let pieces = tokio::time::timeout(FETCH_START_LIMIT, client.fetch_key(request)).await;
-        let pieces = pieces.map_err(|_| failed("no answer in time"))?;
-        Ok(pieces.map_err(|status| transfer::failure(&status))?.into_inner())
+        let chunks = tokio::time::timeout(FETCH_START_LIMIT, client.fetch_key(request)).await;
+        let chunks = chunks.map_err(|_| failed("no answer in time"))?;
+        Ok(chunks.map_err(|status| transfer::failure(&status))?.into_inner())
     }
 
     /// Fetches a blob from one coordinator, or the rest of it. If the coordinator names a URL that
@@ -238,7 +239,8 @@ impl RemoteCoordinator {
     async fn fetch_into(&self, address: &str, id: BlobId, store: &Store) -> Result<(), FetchError> {
         let received = || store.received(id.digest, TenantId::DEFAULT);
         let fetch = async |accepts_url, url_had_other_content| -> Result<_, FetchError> {
-            let (digest, offset) = (id.digest.0.to_vec(), received());
+            let digest = id.digest.0.to_vec();
+            let offset = received();
             let request = proto::FetchKeyRequest {
                 digest,
                 offset,
@@ -246,7 +248,7 @@ impl RemoteCoordinator {
                 url_had_other_content,
                 accepts_bare_key: true,
             };
-            transfer::collect_into(self.pieces(address, request).await?, id, store).await
+            transfer::collect_into(self.chunks(address, request).await?, id, store).await
         };
         let fetch = async |accepts_url, was_wrong| {
             let offset = received();
@@ -259,14 +261,15 @@ impl RemoteCoordinator {
             }
         };
         let downloader = self.0.downloader.get();
-        let downloader = downloader.filter(|it| id.kind == BlobKind::File && !it.is_paused());
+        let downloader =
+            downloader.filter(|downloader| id.kind == BlobKind::File && !downloader.is_paused());
         let Some(url) = fetch(downloader.is_some(), false).await? else { return Ok(()) };
         let unasked = || FetchError::Source("it sent a URL instead of the file".to_owned());
         let Err(error) = downloader.ok_or_else(unasked)?.download(&url, id, store).await else {
             return Ok(());
         };
         let was_wrong = match error {
-            DownloadError::Store(error @ (FileError::NoRoom { .. } | FileError::Io { .. })) => {
+            DownloadError::Store(error @ (FileError::NoSpace { .. } | FileError::Io { .. })) => {
                 return Err(error.into());
             }
             DownloadError::Store(FileError::OtherContent { .. } | FileError::Size(_)) => true,
@@ -285,7 +288,8 @@ impl RemoteCoordinator {
         let current = self.0.current.lock().address.clone();
         let others =
             self.0.addresses.lock().all().into_iter().filter(|address| *address != current);
-        let (mut failures, mut have_all_answered) = (Vec::new(), true);
+        let mut failures = Vec::new();
+        let mut have_all_answered = true;
         for address in std::iter::once(current.clone()).chain(others) {
             let fetched = fetch(&address).await;
             have_all_answered &= !matches!(fetched, Err(FetchError::Unreachable(_)));
@@ -359,15 +363,15 @@ impl Shared {
     }
 
     /// Asks all coordinators for their cluster, and chooses the worker's.
-    async fn survey(&self) {
+    async fn discovery(&self) {
         let ask = |address: &str, socket| {
             let channel = channel(address, Some(socket), self.tls.clone());
             let request = self.request(proto::ClusterRequest {});
             async move { Some(client(&channel.ok()?).cluster(request).await.ok()?.into_inner()) }
         };
         let addresses = self.cluster.lock().addresses();
-        let survey = Survey::take(&addresses, ask).await;
-        let members = self.cluster.lock().choose(&survey);
+        let discovery = Discovery::take(&addresses, ask).await;
+        let members = self.cluster.lock().choose(&discovery);
         self.addresses.lock().learn(members);
     }
 
@@ -380,9 +384,9 @@ impl Shared {
                 // It logs its own failure.
                 let _ = tokio::task::spawn_blocking(save).await;
             }
-            tokio::time::sleep(SURVEY_EVERY).await;
+            tokio::time::sleep(DISCOVERY_EVERY).await;
             if self.cluster.lock().is_in_doubt() {
-                self.survey().await;
+                self.discovery().await;
             }
         }
     }
@@ -495,8 +499,8 @@ impl Shared {
 impl Coordinator for RemoteCoordinator {
     fn register(&self, request: Register) -> BoxFuture<'_, Result<Registered, CallError>> {
         Box::pin(async move {
-            if self.0.cluster.lock().needs_survey() {
-                self.0.survey().await;
+            if self.0.cluster.lock().needs_discovery() {
+                self.0.discovery().await;
             }
             let refusal = self.0.cluster.lock().refusal().map(CallError::Refused);
             if let Some(refusal) = refusal.clone().filter(|_| self.0.cluster_id().is_none()) {
@@ -526,12 +530,12 @@ impl Coordinator for RemoteCoordinator {
             }
             self.open(&request).await.map_err(|error| {
                 // The other cluster may be gone by now.
-                refusal.filter(|_| self.0.cluster.lock().needs_survey()).unwrap_or(error)
+                refusal.filter(|_| self.0.cluster.lock().needs_discovery()).unwrap_or(error)
             })
         })
     }
 
-    fn heartbeat(&self, heartbeat: Heartbeat) -> BoxFuture<'_, Result<WorkerStanding, CallError>> {
+    fn heartbeat(&self, heartbeat: Heartbeat) -> BoxFuture<'_, Result<WorkerStatus, CallError>> {
         Box::pin(async move {
             if self.0.registered_with.borrow().is_none() {
                 return Err(CallError::UnknownWorker);
@@ -542,9 +546,9 @@ impl Coordinator for RemoteCoordinator {
             let call = async |mut client: WorkerClient<Channel>| client.heartbeat(message).await;
             let (_, reply) = self.0.call(HEARTBEAT_LIMIT, call).await?;
             let reply = reply.into_inner();
-            let standing = wire::standing(reply.standing());
+            let status = wire::status(reply.standing());
             self.0.learn(asked.as_deref(), reply.coordinators);
-            Ok(standing)
+            Ok(status)
         })
     }
 
@@ -616,7 +620,7 @@ impl KeySource for RemoteCoordinator {
                 accepts_bare_key: true,
                 ..Default::default()
             };
-            transfer::collect(self.pieces(address, request).await?).await
+            transfer::collect(self.chunks(address, request).await?).await
         };
         let fetch =
             async { tokio::time::timeout(FETCH_LIMIT, self.fetch_from_any(key, from)).await };

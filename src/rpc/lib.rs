@@ -36,7 +36,7 @@ const RESTRICTED_KEY: &str = "zkpnet-restricted";
 /// else is far smaller.
 const MESSAGE_BYTES_MAX: usize = 4 << 20;
 /// Bytes of a key in one message.
-const KEY_PIECE_BYTES: usize = 1 << 20;
+const KEY_CHUNK_BYTES: usize = 1 << 20;
 /// After this much silence, either side sends an HTTP/2 ping.
 const PING_EVERY: Duration = Duration::from_secs(1);
 /// A connection whose ping is not answered within this time is dead.

@@ -22,27 +22,28 @@ const FILE: &str = "worker-cluster.txt";
 /// How long the lookup of a name may take, and then a coordinator's answer.
 const ANSWER_LIMIT: Duration = Duration::from_secs(2);
 /// How long a worker waits for a silent cluster while another one answers. It covers a restart.
-const PATIENCE: Duration = Duration::from_secs(10);
+const WAIT_LIMIT: Duration = Duration::from_secs(10);
 /// The most addresses that are learned, and that are asked for one name.
 const ADDRESSES_MAX: usize = 32;
 const ID_DIGITS: usize = 32;
 
 /// What the coordinators have said about their clusters.
 #[derive(Default)]
-pub(super) struct Survey {
+pub(super) struct Discovery {
     /// The answer of each process, and one of its addresses.
     answers: BTreeMap<u64, (SocketAddr, ClusterReply)>,
     /// How many coordinators have named no cluster.
     silent: usize,
 }
 
-impl Survey {
+impl Discovery {
     /// Asks at every IP address, because one name may stand for several coordinators.
     pub(super) async fn take<F: Future<Output = Option<ClusterReply>>>(
         addresses: &BTreeSet<String>,
         ask: impl Fn(&str, SocketAddr) -> F,
     ) -> Self {
-        let (mut survey, ask) = (Self::default(), &ask);
+        let mut discovery = Self::default();
+        let ask = &ask;
         let ask_all = |address: String| async move {
             let sockets = resolve(&address).await.unwrap_or_default();
             let ask_one = |socket| {
@@ -52,9 +53,9 @@ impl Survey {
             join_all(sockets.into_iter().take(ADDRESSES_MAX).map(ask_one)).await
         };
         for replies in join_all(addresses.iter().cloned().map(ask_all)).await {
-            survey.add(replies);
+            discovery.add(replies);
         }
-        survey
+        discovery
     }
 
     /// Adds the replies from the IP addresses of one name.
@@ -63,7 +64,9 @@ impl Survey {
         let ipv4 = replies.iter().filter(|(socket, _)| socket.is_ipv4()).count();
         let hosts = ipv4.max(replies.len() - ipv4).max(1);
         let named = |(socket, reply): (_, Option<ClusterReply>)| {
-            reply.filter(|it| is_id(&it.cluster)).map(|it| (it.process, (socket, it)))
+            reply
+                .filter(|reply| is_id(&reply.cluster))
+                .map(|reply| (reply.process, (socket, reply)))
         };
         let answers: BTreeMap<_, _> = replies.into_iter().filter_map(named).collect();
         self.silent += hosts.saturating_sub(answers.len());
@@ -89,7 +92,7 @@ pub(super) struct OwnCluster {
     has_majority: bool,
     /// When a coordinator of the cluster last answered.
     heard: Instant,
-    is_survey_due: bool,
+    is_discovery_due: bool,
     /// The coordinators of other clusters in the last survey, in words.
     foreign: BTreeSet<String>,
     /// The file, and what was last read from it or written to it.
@@ -104,7 +107,7 @@ impl OwnCluster {
             id: None,
             has_majority: false,
             heard: Instant::now(),
-            is_survey_due: true,
+            is_discovery_due: true,
             foreign: BTreeSet::new(),
             saved: None,
         }
@@ -126,7 +129,8 @@ impl OwnCluster {
 
     /// A job that writes the file, if that is out of date. The job blocks.
     pub(super) fn unsaved(&mut self) -> Option<impl FnOnce() + use<>> {
-        let (configured, learned) = (joined(&self.configured), joined(&self.learned));
+        let configured = joined(&self.configured);
+        let learned = joined(&self.learned);
         let text = format!("{configured}\n{}\n{learned}\n", self.id()?);
         let (path, saved) = self.saved.as_mut().filter(|(_, saved)| *saved != text)?;
         saved.clone_from(&text);
@@ -149,33 +153,35 @@ impl OwnCluster {
     }
 
     /// Whether a survey must precede a registration. An ordinary failover waits for none.
-    pub(super) const fn needs_survey(&self) -> bool {
-        self.is_survey_due || self.id.is_none()
+    pub(super) const fn needs_discovery(&self) -> bool {
+        self.is_discovery_due || self.id.is_none()
     }
 
     pub(super) const fn is_in_doubt(&self) -> bool {
-        self.is_survey_due || !self.has_majority
+        self.is_discovery_due || !self.has_majority
     }
 
     /// A coordinator of another cluster has refused a call.
     pub(super) const fn note_foreign_cluster(&mut self) {
-        self.is_survey_due = true;
+        self.is_discovery_due = true;
     }
 
     /// A coordinator of this cluster has answered, and has named these members.
     pub(super) fn note_members(&mut self, members: &[String]) {
         self.heard = Instant::now();
         let mut earlier = std::mem::take(&mut self.learned);
-        earlier.retain(|it| !self.has_majority && !members.contains(it));
-        let members = members.iter().filter(|it| is_usable_address(it)).cloned();
+        earlier.retain(|address| !self.has_majority && !members.contains(address));
+        let members = members.iter().filter(|address| is_usable_address(address)).cloned();
         self.learned = members.chain(earlier).take(ADDRESSES_MAX).collect();
     }
 
     /// Chooses the cluster, and returns the addresses that its coordinators have named.
-    pub(super) fn choose(&mut self, survey: &Survey) -> Vec<String> {
-        let named: Vec<&str> = survey.answers.values().map(|(_, it)| it.cluster.as_str()).collect();
-        let known = named.len() + survey.silent;
-        let current = self.id().filter(|id| named.contains(id) || self.heard.elapsed() < PATIENCE);
+    pub(super) fn choose(&mut self, discovery: &Discovery) -> Vec<String> {
+        let named: Vec<&str> =
+            discovery.answers.values().map(|(_, reply)| reply.cluster.as_str()).collect();
+        let known = named.len() + discovery.silent;
+        let current =
+            self.id().filter(|id| named.contains(id) || self.heard.elapsed() < WAIT_LIMIT);
         let chosen = choose_cluster(&named, known, current, true).or(self.id()).map(str::to_owned);
         if self.id.is_some() && chosen != self.id {
             tracing::warn!(
@@ -185,16 +191,18 @@ impl OwnCluster {
             );
         }
         self.id = chosen;
-        let (ours, others): (Vec<_>, Vec<_>) =
-            survey.answers.values().partition(|(_, it)| Some(it.cluster.as_str()) == self.id());
-        (self.has_majority, self.is_survey_due) = (ours.len() * 2 > known, false);
-        let foreign = others.iter().map(|(at, it)| format!("{at} of cluster {}", it.cluster));
+        let (ours, others): (Vec<_>, Vec<_>) = discovery
+            .answers
+            .values()
+            .partition(|(_, reply)| Some(reply.cluster.as_str()) == self.id());
+        (self.has_majority, self.is_discovery_due) = (ours.len() * 2 > known, false);
+        let foreign = others.iter().map(|(at, reply)| format!("{at} of cluster {}", reply.cluster));
         if std::mem::replace(&mut self.foreign, foreign.collect()) != self.foreign
             && let Some(reason) = self.refusal()
         {
             tracing::warn!(reason, "the worker's addresses lead to another cluster");
         }
-        let members: BTreeSet<_> = ours.iter().flat_map(|(_, it)| &it.coordinators).collect();
+        let members: BTreeSet<_> = ours.iter().flat_map(|(_, reply)| &reply.coordinators).collect();
         let members: Vec<String> = members.into_iter().cloned().collect();
         if !ours.is_empty() {
             self.note_members(&members);
@@ -204,7 +212,7 @@ impl OwnCluster {
 
     /// Which coordinators the worker refuses, and how to change that.
     pub(super) fn refusal(&self) -> Option<String> {
-        let foreign = Some(joined(&self.foreign)).filter(|it| !it.is_empty())?;
+        let foreign = Some(joined(&self.foreign)).filter(|names| !names.is_empty())?;
         let reason = match self.id() {
             Some(id) => format!("it belongs to cluster {id}"),
             None => "no cluster has a majority of its coordinators".to_owned(),

@@ -7,7 +7,7 @@
 
 mod listener;
 
-use super::transfer::{BlobServer, KeyPieces};
+use super::transfer::{BlobServer, KeyChunks};
 use super::wire::{self, proto};
 use super::{
     CLUSTER_KEY, LEADER_KEY, MESSAGE_BYTES_MAX, OPEN_KEY, PING_EVERY, PING_LIMIT, RESTRICTED_KEY,
@@ -26,7 +26,7 @@ use tonic::metadata::MetadataValue;
 use tonic::{Request, Response, Status};
 use zkpnet_actors::coordinator::circuits::{CircuitError, CircuitService};
 use zkpnet_actors::coordinator::worker_registry::{
-    Asker, Drain, Notice, Order, OrderSink, Registered, WorkerError, WorkerLink,
+    Drain, Notice, Order, OrderSink, Registered, Requester, WorkerError, WorkerLink,
     WorkerRegistryHandle,
 };
 use zkpnet_actors::runtime::AskError;
@@ -218,7 +218,7 @@ impl Service {
         if !digests.is_empty() {
             self.registry.with_ledger(|ledger| {
                 held.retain(|id| {
-                    ledger.circuit(id).is_some_and(|it| digests.contains(&it.proving_key))
+                    ledger.circuit(id).is_some_and(|circuit| digests.contains(&circuit.proving_key))
                 });
             });
         }
@@ -235,9 +235,9 @@ impl Service {
     }
 }
 
-fn asker<T>(request: &Request<T>) -> Result<Asker, Status> {
-    let Some(name) = request.metadata().get(RESTRICTED_KEY) else { return Ok(Asker::Shared) };
-    wire::worker(name.to_str().unwrap_or_default()).map(Asker::Restricted)
+fn requester<T>(request: &Request<T>) -> Result<Requester, Status> {
+    let Some(name) = request.metadata().get(RESTRICTED_KEY) else { return Ok(Requester::Shared) };
+    wire::worker(name.to_str().unwrap_or_default()).map(Requester::Restricted)
 }
 
 /// Names the leader, in the text for people and in the metadata for programs.
@@ -263,7 +263,7 @@ fn other_cluster(own: &str) -> Status {
 #[tonic::async_trait]
 impl Worker for Service {
     type WorkStream = BoxStream<'static, Result<proto::Order, Status>>;
-    type FetchKeyStream = KeyPieces;
+    type FetchKeyStream = KeyChunks;
     type FetchWitnessStream = BoxStream<'static, Result<proto::WitnessPiece, Status>>;
 
     async fn work(
@@ -274,8 +274,8 @@ impl Worker for Service {
         if *self.closing.borrow() {
             return Err(Status::unavailable("this coordinator is about to end"));
         }
-        let room = (request.capacity as usize).min(ORDERS_MAX) + ORDERS_SPARE;
-        let (sender, orders) = mpsc::channel(room);
+        let capacity = (request.capacity as usize).min(ORDERS_MAX) + ORDERS_SPARE;
+        let (sender, orders) = mpsc::channel(capacity);
         let link: WorkerLink = Arc::new(Outgoing(sender));
         let digests = std::mem::take(&mut request.held_digests);
         let mut register = wire::register(request, link)?;
@@ -301,12 +301,12 @@ impl Worker for Service {
         let digests = std::mem::take(&mut request.held_digests);
         let mut heartbeat = wire::heartbeat(request)?;
         self.keep_current(&mut heartbeat.held_keys, &digests)?;
-        let standing = self.registry.heartbeat(heartbeat).await;
-        let standing = standing.map_err(|error| self.worker_status(error))?;
-        let standing = wire::standing_message(standing).into();
+        let status = self.registry.heartbeat(heartbeat).await;
+        let status = status.map_err(|error| self.worker_status(error))?;
+        let status = wire::status_message(status).into();
         Ok(Response::new(proto::HeartbeatReply {
             coordinators: (self.topology)().all_grpc,
-            standing,
+            standing: status,
         }))
     }
 
@@ -325,7 +325,8 @@ impl Worker for Service {
         request: Request<proto::DrainRequest>,
     ) -> Result<Response<proto::DrainReply>, Status> {
         let request = self.admit(request)?;
-        let (worker, session) = (wire::worker(&request.worker)?, request.session);
+        let worker = wire::worker(&request.worker)?;
+        let session = request.session;
         let notice = match request.left_ms {
             _ if request.is_gone => Notice::Gone,
             Some(left_ms) => Notice::Within(Duration::from_millis(left_ms)),
@@ -341,11 +342,12 @@ impl Worker for Service {
         &self,
         request: Request<proto::FilesRequest>,
     ) -> Result<Response<proto::FilesReply>, Status> {
-        let asker = asker(&request);
+        let requester = requester(&request);
         let name = self.admit(request)?.name;
-        let asker = asker?;
+        let requester = requester?;
         let found = self.registry.with_ledger(|ledger| {
-            CurrentCircuit::find(ledger, &name).filter(|found| asker.may_load(ledger, &found.id))
+            CurrentCircuit::find(ledger, &name)
+                .filter(|found| requester.may_load(ledger, &found.id))
         });
         Ok(Response::new(found.map(wire::circuit_message).unwrap_or_default()))
     }
@@ -379,12 +381,12 @@ impl Worker for Service {
         &self,
         request: Request<proto::FetchKeyRequest>,
     ) -> Result<Response<Self::FetchKeyStream>, Status> {
-        let asker = asker(&request);
+        let requester = requester(&request);
         // A digest names the same file in every cluster.
         let request = self.authenticate(request)?;
         let digest = wire::digest(&request.digest, "digest")?;
-        let asker = asker?;
-        if !self.registry.with_ledger(|ledger| asker.may_fetch(ledger, digest)) {
+        let requester = requester?;
+        if !self.registry.with_ledger(|ledger| requester.may_fetch(ledger, digest)) {
             // The worker asks the next coordinator, because this one's ledger may be behind.
             return Err(Status::permission_denied("it is not for this worker"));
         }
@@ -403,11 +405,11 @@ impl Worker for Service {
         let request = wire::witness::request(&self.admit(request)?)?;
         let held = self.registry.take_witness(&request);
         let held = held.ok_or_else(|| Status::aborted("there is no witness for this lease"))?;
-        let pieces = wire::witness::pieces(&held.witness).map(move |piece| {
+        let chunks = wire::witness::chunks(&held.witness).map(move |chunk| {
             // The witness counts against the leader's memory until it is sent.
             let _held = &held;
-            Ok(piece)
+            Ok(chunk)
         });
-        Ok(Response::new(futures_util::stream::iter(pieces).boxed()))
+        Ok(Response::new(futures_util::stream::iter(chunks).boxed()))
     }
 }

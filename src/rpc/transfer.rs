@@ -1,7 +1,7 @@
 //! Transfers blobs: a coordinator sends a blob in pieces, and a worker collects them.
 //! With a bucket, the coordinator sends a URL instead. The worker's store checks the digest.
 
-use super::KEY_PIECE_BYTES;
+use super::KEY_CHUNK_BYTES;
 use super::wire::proto::{FetchKeyRequest, KeyPiece};
 use futures_util::stream::{BoxStream, StreamExt as _};
 use sha2::{Digest as _, Sha256};
@@ -17,19 +17,19 @@ use zkpnet_worker::prover_pool::FetchError;
 /// How many blobs are sent at once. Each piece is read from the disk.
 const SENT_AT_ONCE: usize = 8;
 /// How long the next piece may take.
-const PIECE_LIMIT: Duration = Duration::from_secs(10);
+const CHUNK_LIMIT: Duration = Duration::from_secs(10);
 
-pub(super) type KeyPieces = BoxStream<'static, Result<KeyPiece, Status>>;
+pub(super) type KeyChunks = BoxStream<'static, Result<KeyPiece, Status>>;
 
 pub(super) struct BlobServer {
     store: Store,
     bucket: Option<BucketLink>,
-    room: Arc<Semaphore>,
+    capacity: Arc<Semaphore>,
 }
 
 impl BlobServer {
     pub(super) fn new(store: Store, bucket: Option<BucketLink>) -> Self {
-        Self { store, bucket, room: Arc::new(Semaphore::new(SENT_AT_ONCE)) }
+        Self { store, bucket, capacity: Arc::new(Semaphore::new(SENT_AT_ONCE)) }
     }
 
     pub(super) async fn answer(
@@ -37,7 +37,7 @@ impl BlobServer {
         digest: Digest,
         is_bellman_key: bool,
         request: &FetchKeyRequest,
-    ) -> Result<KeyPieces, Status> {
+    ) -> Result<KeyChunks, Status> {
         if let Some(bucket) = &self.bucket {
             if request.url_had_other_content {
                 bucket.suspect(digest);
@@ -45,24 +45,17 @@ impl BlobServer {
             if request.accepts_url
                 && let Some(url) = bucket.url_of(digest).await
             {
-                let piece = KeyPiece { url, ..KeyPiece::default() };
-                return Ok(futures_util::stream::iter([Ok(piece)]).boxed());
+                let chunk = KeyPiece { url, ..KeyPiece::default() };
+                return Ok(futures_util::stream::iter([Ok(chunk)]).boxed());
             }
         }
         let busy = |_| Status::resource_exhausted("too many files are being fetched");
-        let place = Arc::clone(&self.room).try_acquire_owned().map_err(busy)?;
-        let (store, bucket) = (self.store.clone(), self.bucket.clone());
+        let slot = Arc::clone(&self.capacity).try_acquire_owned().map_err(busy)?;
+        let store = self.store.clone();
+        let bucket = self.bucket.clone();
         let offset = request.offset;
-        let sending = Sending {
-            store,
-            bucket,
-            digest,
-            is_bellman_key,
-            blob: None,
-            offset,
-            hash: None,
-            place,
-        };
+        let sending =
+            Sending { store, bucket, digest, is_bellman_key, blob: None, offset, hash: None, slot };
         // The first piece is read now, so that a missing blob fails the call itself.
         let (first, rest) = sending.next().await?;
         let rest = futures_util::stream::try_unfold(rest, |sending: Option<Sending>| async move {
@@ -88,7 +81,7 @@ struct Sending {
     offset: u64,
     /// The hash of what was sent, for a whole file that was not just checked.
     hash: Option<Sha256>,
-    place: OwnedSemaphorePermit,
+    slot: OwnedSemaphorePermit,
 }
 
 impl Sending {
@@ -97,7 +90,7 @@ impl Sending {
         let read = tokio::task::spawn_blocking(move || (self.read(), self)).await;
         let (read, mut sending) = read.map_err(|_| Status::internal("reading the key failed"))?;
         let (bytes, bytes_total) = match read {
-            Ok(piece) => piece,
+            Ok(chunk) => chunk,
             Err(FileError::NotFound(_)) => sending.read_bucket().await?,
             Err(error) => {
                 tracing::error!(%error, "a key that a worker asks for cannot be read");
@@ -107,16 +100,16 @@ impl Sending {
         let offset = sending.offset;
         sending.offset = offset.saturating_add(bytes.len() as u64);
         let is_last = bytes.is_empty() || sending.offset >= bytes_total;
-        let piece = KeyPiece { bytes, bytes_total, offset, url: String::new() };
+        let chunk = KeyPiece { bytes, bytes_total, offset, url: String::new() };
         if !is_last {
-            return Ok((piece, Some(sending)));
+            return Ok((chunk, Some(sending)));
         }
-        let Self { store, digest, hash, place, .. } = sending;
+        let Self { store, digest, hash, slot, .. } = sending;
         if hash.is_some_and(|hash| Digest(hash.finalize().into()) != digest) {
             // Reading the file again takes long, and the worker should ask the next coordinator.
-            tokio::task::spawn_blocking(move || drop((store.open(BlobId::file(digest)), place)));
+            tokio::task::spawn_blocking(move || drop((store.open(BlobId::file(digest)), slot)));
         }
-        Ok((piece, None))
+        Ok((chunk, None))
     }
 
     fn open(&mut self) -> Result<Outgoing, FileError> {
@@ -134,18 +127,18 @@ impl Sending {
 
     fn read(&mut self) -> Result<(Vec<u8>, u64), FileError> {
         let blob = self.blob.take().map_or_else(|| self.open(), Ok)?;
-        let piece = self.blob.insert(blob).read(self.offset, KEY_PIECE_BYTES)?;
+        let chunk = self.blob.insert(blob).read(self.offset, KEY_CHUNK_BYTES)?;
         if let Some(hash) = &mut self.hash {
-            hash.update(&piece.0);
+            hash.update(&chunk.0);
         }
-        Ok(piece)
+        Ok(chunk)
     }
 
     async fn read_bucket(&mut self) -> Result<(Vec<u8>, u64), Status> {
         self.hash = None;
         let missing = || Status::not_found("it is missing or damaged there");
         let bucket = self.bucket.as_ref().ok_or_else(missing)?;
-        let read = bucket.read(self.digest, self.offset, KEY_PIECE_BYTES).await;
+        let read = bucket.read(self.digest, self.offset, KEY_CHUNK_BYTES).await;
         read.map_err(|_| Status::unavailable("the cluster's bucket is unavailable"))?
             .ok_or_else(missing)
     }
@@ -154,11 +147,11 @@ impl Sending {
 /// Writes a blob to the store. Bytes that are here already are skipped, because another attempt of
 /// the same task may be fetching the same input. Returns the URL if the coordinator sends one.
 pub(super) async fn collect_into(
-    mut pieces: Streaming<KeyPiece>,
+    mut chunks: Streaming<KeyPiece>,
     id: BlobId,
     store: &Store,
 ) -> Result<Option<String>, FetchError> {
-    while let Some(KeyPiece { bytes, bytes_total, offset: begin, url }) = next(&mut pieces).await? {
+    while let Some(KeyPiece { bytes, bytes_total, offset: begin, url }) = next(&mut chunks).await? {
         if !url.is_empty() {
             return Ok(Some(url));
         }
@@ -185,9 +178,10 @@ pub(super) async fn collect_into(
 }
 
 /// Collects a key in memory. Only its size is checked.
-pub(super) async fn collect(mut pieces: Streaming<KeyPiece>) -> Result<Vec<u8>, FetchError> {
-    let (mut key, mut total) = (Vec::new(), 0);
-    while let Some(KeyPiece { bytes, bytes_total, .. }) = next(&mut pieces).await? {
+pub(super) async fn collect(mut chunks: Streaming<KeyPiece>) -> Result<Vec<u8>, FetchError> {
+    let mut key = Vec::new();
+    let mut total = 0;
+    while let Some(KeyPiece { bytes, bytes_total, .. }) = next(&mut chunks).await? {
         total = bytes_total;
         key.extend_from_slice(&bytes);
         if total > SENT_KEY_BYTES_MAX || key.len() as u64 > total {
@@ -210,9 +204,9 @@ pub(super) fn failure(status: &Status) -> FetchError {
     }
 }
 
-async fn next(pieces: &mut Streaming<KeyPiece>) -> Result<Option<KeyPiece>, FetchError> {
-    match tokio::time::timeout(PIECE_LIMIT, pieces.message()).await {
-        Ok(Ok(piece)) => Ok(piece),
+async fn next(chunks: &mut Streaming<KeyPiece>) -> Result<Option<KeyPiece>, FetchError> {
+    match tokio::time::timeout(CHUNK_LIMIT, chunks.message()).await {
+        Ok(Ok(chunk)) => Ok(chunk),
         Ok(Err(status)) => Err(failure(&status)),
         Err(_) => Err(FetchError::Unreachable("the rest of the file does not come".to_owned())),
     }

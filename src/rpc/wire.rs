@@ -10,15 +10,15 @@ use std::fmt;
 use std::time::Duration;
 use tonic::Status;
 use zkpnet_actors::coordinator::worker_registry::{
-    Assignment, Heartbeat, Hints, Idle, IdleTimes, LeaseName, News, Order, Register, Report,
-    WorkerLink, WorkerStanding,
+    Assignment, AttemptUpdate, Heartbeat, Hints, Idle, IdleTimes, LeaseName, Order, Register,
+    Report, WorkerLink, WorkerStatus,
 };
 use zkpnet_actors::self_test::SelfTestProof;
 use zkpnet_base::telemetry::trace::TraceContext;
 use zkpnet_ledger::stored::CAPABILITIES_FOR_OLD_RULES;
 use zkpnet_ledger::{
-    Attempt, CircuitId, Digest, Effort, FailureCause, FailureKind, Incarnation,
-    PUBLIC_SIGNALS_CEILING, Restriction, StepTimes, TaskId, TenantName, WorkerId,
+    Attempt, CircuitId, Digest, FailureCause, FailureKind, Incarnation, PUBLIC_SIGNALS_CEILING,
+    ResourceUsage, Restriction, StepTimes, TaskId, TenantName, WorkerId,
 };
 use zkpnet_proof::circuit::{NamedFiles, Shortcuts};
 use zkpnet_proof::{Bytes32, CircuitInput, MerkleWitness, UserInput};
@@ -125,7 +125,7 @@ pub(super) fn circuit_message(circuit: CurrentCircuit) -> proto::FilesReply {
         circuit: circuit.id.as_str().to_owned(),
         proving_key: circuit.key.0.to_vec(),
         files: circuit.files.map(|files| files_message(files, Vec::new())),
-        points: circuit.points.map(|it| it.0.to_vec()).unwrap_or_default(),
+        points: circuit.points.map(|digest| digest.0.to_vec()).unwrap_or_default(),
     }
 }
 
@@ -207,19 +207,19 @@ fn held_messages(leases: &BTreeSet<LeaseName>) -> Vec<proto::Lease> {
     leases.iter().map(|(task, attempt)| lease_message(*task, *attempt)).collect()
 }
 
-pub(super) const fn standing(standing: proto::WorkerStanding) -> WorkerStanding {
-    match standing {
-        proto::WorkerStanding::Active => WorkerStanding::Active,
-        proto::WorkerStanding::Draining => WorkerStanding::Draining,
-        proto::WorkerStanding::Paused => WorkerStanding::Paused,
+pub(super) const fn status(status: proto::WorkerStanding) -> WorkerStatus {
+    match status {
+        proto::WorkerStanding::Active => WorkerStatus::Active,
+        proto::WorkerStanding::Draining => WorkerStatus::Draining,
+        proto::WorkerStanding::Paused => WorkerStatus::Paused,
     }
 }
 
-pub(super) const fn standing_message(standing: WorkerStanding) -> proto::WorkerStanding {
-    match standing {
-        WorkerStanding::Active => proto::WorkerStanding::Active,
-        WorkerStanding::Draining => proto::WorkerStanding::Draining,
-        WorkerStanding::Paused => proto::WorkerStanding::Paused,
+pub(super) const fn status_message(status: WorkerStatus) -> proto::WorkerStanding {
+    match status {
+        WorkerStatus::Active => proto::WorkerStanding::Active,
+        WorkerStatus::Draining => proto::WorkerStanding::Draining,
+        WorkerStatus::Paused => proto::WorkerStanding::Paused,
     }
 }
 
@@ -296,16 +296,16 @@ fn progress_messages(idle: &IdleTimes) -> Vec<proto::LeaseProgress> {
 pub(super) fn report(request: proto::ReportRequest) -> Result<Report, Status> {
     use proto::report_request::News as Said;
     let (task, attempt) = lease(request.lease.as_ref())?;
-    let news = match request.news.ok_or_else(|| malformed("news"))? {
-        Said::Started(_) => News::Started,
-        Said::GivenBack(_) => News::GivenBack,
-        Said::Stopped(_) => News::Stopped,
+    let update = match request.news.ok_or_else(|| malformed("news"))? {
+        Said::Started(_) => AttemptUpdate::Started,
+        Said::GivenBack(_) => AttemptUpdate::GivenBack,
+        Said::Stopped(_) => AttemptUpdate::Stopped,
         Said::Proven(proven) if proven.proof.len() > PROOF_BYTES_MAX => {
             return Err(malformed("proven.proof"));
         }
         Said::Proven(proven) => {
             let proving = Duration::from_millis(proven.proving_ms);
-            News::Proven { proof: proven.proof, proving, checked: None }
+            AttemptUpdate::Proven { proof: proven.proof, proving, checked: None }
         }
         Said::Failed(failed) => failure(failed)?,
     };
@@ -316,45 +316,49 @@ pub(super) fn report(request: proto::ReportRequest) -> Result<Report, Status> {
         session,
         task,
         attempt,
-        news,
+        update,
         cpu_ms: request.cpu_ms,
-        effort: request.effort.map(effort),
+        resource_usage: request.effort.map(resource_usage),
         trace,
     })
 }
 
 pub(super) fn report_message(report: &Report) -> proto::ReportRequest {
     use proto::report_request::News as Said;
-    let news = match &report.news {
-        News::Started => Said::Started(proto::Started {}),
-        News::GivenBack => Said::GivenBack(proto::GivenBack {}),
-        News::Stopped => Said::Stopped(proto::Stopped {}),
-        News::Proven { proof, proving, checked: _ } => Said::Proven(proto::Proven {
+    let update = match &report.update {
+        AttemptUpdate::Started => Said::Started(proto::Started {}),
+        AttemptUpdate::GivenBack => Said::GivenBack(proto::GivenBack {}),
+        AttemptUpdate::Stopped => Said::Stopped(proto::Stopped {}),
+        AttemptUpdate::Proven { proof, proving, checked: _ } => Said::Proven(proto::Proven {
             proof: proof.clone(),
             proving_ms: zkpnet_base::common::nearest_millis(*proving),
         }),
-        News::Failed(cause) => Said::Failed(failure_message(cause, None)),
-        News::Verdict { cause, self_test } => Said::Failed(failure_message(cause, Some(self_test))),
+        AttemptUpdate::Failed(cause) => Said::Failed(failure_message(cause, None)),
+        AttemptUpdate::Verdict { cause, self_test } => {
+            Said::Failed(failure_message(cause, Some(self_test)))
+        }
     };
     proto::ReportRequest {
         cpu_ms: report.cpu_ms,
-        effort: report.effort.map(effort_message),
+        effort: report.resource_usage.map(resource_usage_message),
         worker: report.worker.as_str().to_owned(),
         lease: Some(lease_message(report.task, report.attempt)),
-        news: Some(news),
+        news: Some(update),
         traceparent: traceparent(report.trace),
         session: report.session,
     }
 }
 
-fn effort(message: proto::Effort) -> Effort {
+fn resource_usage(message: proto::Effort) -> ResourceUsage {
     let proto::Effort { cpu_us, gpu_us, waiting_ms, fetching_ms, loading_ms, witness_ms, proof_ms } =
         message;
     let steps = StepTimes { waiting_ms, fetching_ms, loading_ms, witness_ms, proof_ms };
-    Effort { cpu_us: cpu_us.min(CPU_US_MAX), gpu_us: gpu_us.min(CPU_US_MAX), steps }
+    ResourceUsage { cpu_us: cpu_us.min(CPU_US_MAX), gpu_us: gpu_us.min(CPU_US_MAX), steps }
 }
 
-const fn effort_message(Effort { cpu_us, gpu_us, steps }: Effort) -> proto::Effort {
+const fn resource_usage_message(
+    ResourceUsage { cpu_us, gpu_us, steps }: ResourceUsage,
+) -> proto::Effort {
     let StepTimes { waiting_ms, fetching_ms, loading_ms, witness_ms, proof_ms } = steps;
     proto::Effort { cpu_us, gpu_us, waiting_ms, fetching_ms, loading_ms, witness_ms, proof_ms }
 }
@@ -363,18 +367,20 @@ fn traceparent(span: Option<TraceContext>) -> String {
     span.and_then(|span| span.traceparent()).unwrap_or_default()
 }
 
-fn failure(failed: proto::Failed) -> Result<News, Status> {
+fn failure(failed: proto::Failed) -> Result<AttemptUpdate, Status> {
     let kind = failure_kind(failed.kind()).ok_or_else(|| malformed("failed.kind"))?;
     let text = FailureCause::new(kind, &failed.message);
     let cause = FailureCause::new(kind, &shown(text.message()));
-    let Some(proto::SelfTest { proofs }) = failed.self_test else { return Ok(News::Failed(cause)) };
+    let Some(proto::SelfTest { proofs }) = failed.self_test else {
+        return Ok(AttemptUpdate::Failed(cause));
+    };
     let bytes = proofs.iter().map(|test| test.verifying_key.len() + test.proof.len());
     if bytes.sum::<usize>() > SELF_TEST_BYTES_MAX {
         return Err(malformed("failed.self_test"));
     }
     let proofs = proofs.into_iter();
     let self_test = proofs.map(|test| SelfTestProof { key: test.verifying_key, proof: test.proof });
-    Ok(News::Verdict { cause, self_test: self_test.collect() })
+    Ok(AttemptUpdate::Verdict { cause, self_test: self_test.collect() })
 }
 
 fn failure_message(cause: &FailureCause, self_test: Option<&[SelfTestProof]>) -> proto::Failed {
@@ -589,8 +595,8 @@ mod tests {
         let long = GpuFacts { name: "é".repeat(1_000), is_paused: true, faults: 4, ..gpu };
         let cut = GpuFacts { name: "é".repeat(GPU_TEXT_MAX), ..long.clone() };
         assert_eq!(gpus(&gpu_messages(&vec![long; 100])), vec![cut; GPUS_MAX]);
-        let sent = Effort { cpu_us: 5, gpu_us: 6, ..Effort::default() };
-        assert_eq!(effort(effort_message(sent)), sent);
+        let sent = ResourceUsage { cpu_us: 5, gpu_us: 6, ..ResourceUsage::default() };
+        assert_eq!(resource_usage(resource_usage_message(sent)), sent);
     }
 
     #[test]
@@ -607,12 +613,12 @@ mod tests {
         for kind in FailureKind::REPORTED {
             let cause = FailureCause::new(kind, "x");
             let sent = failure_message(&cause, Some(&self_test));
-            let news = failure(sent.clone()).unwrap();
+            let update = failure(sent.clone()).unwrap();
             assert!(
-                matches!(news, News::Verdict { cause: c, self_test: t } if c == cause && t == self_test)
+                matches!(update, AttemptUpdate::Verdict { cause: c, self_test: t } if c == cause && t == self_test)
             );
             let of_release = failure(proto::Failed { kind: 1, self_test: None, ..sent });
-            assert!(matches!(of_release, Ok(News::Failed(cause)) if cause.kind == kind));
+            assert!(matches!(of_release, Ok(AttemptUpdate::Failed(cause)) if cause.kind == kind));
         }
     }
 
@@ -623,9 +629,9 @@ mod tests {
             session: 1,
             task: TaskId(uuid::Uuid::from_u128(5)),
             attempt: Attempt(2),
-            news: News::Failed(FailureCause::new(FailureKind::InvalidProof, "x")),
+            update: AttemptUpdate::Failed(FailureCause::new(FailureKind::InvalidProof, "x")),
             cpu_ms: None,
-            effort: None,
+            resource_usage: None,
             trace: None,
         });
         assert!(report(good.clone()).is_ok());

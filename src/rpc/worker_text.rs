@@ -46,12 +46,12 @@ fn is_long(word: &str) -> bool {
 /// The digits of a word that is neither a name nor the number of a line or a constraint.
 fn loose_digits(word: &str, before: &str) -> usize {
     let bare = word.trim_matches(|c| "`(),.:;".contains(c));
-    let is_place = matches!(before, "line" | "constraint") && bare.parse::<u32>().is_ok();
+    let is_slot = matches!(before, "line" | "constraint") && bare.parse::<u32>().is_ok();
     let is_name = bare.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_')
         && bare.chars().all(|c| c.is_ascii_alphanumeric() || "_$.[]".contains(c))
         && !bare.chars().all(|c| c.is_ascii_hexdigit())
         && longest_run(bare, |c| c.is_ascii_digit()) <= NAME_DIGITS_MAX;
-    if is_place || is_name { 0 } else { word.bytes().filter(u8::is_ascii_digit).count() }
+    if is_slot || is_name { 0 } else { word.bytes().filter(u8::is_ascii_digit).count() }
 }
 
 #[cfg(test)]

@@ -32,7 +32,7 @@ const CHUNK_BYTES: usize = 128 << 10;
 /// The beginning of a reference to such a file. Neither JSON nor a witness begins like this.
 const REFERENCE_MARK: &[u8] = b"input in file ";
 /// In format 1, inputs are padded to a multiple of this many bytes.
-const FILE_ROOM: usize = 64 << 10;
+const FILE_CAPACITY: usize = 64 << 10;
 
 impl InputFile {
     /// The length of a file's beginning, which is not encrypted.
@@ -51,8 +51,8 @@ impl InputFile {
     /// Fails only for inputs of 4 GiB or more.
     pub fn seal(task: TaskId, input: &[u8]) -> Result<(FileKey, Vec<u8>), SealError> {
         let key = new_key();
-        let room = input.len().next_multiple_of(FILE_ROOM);
-        let sealed = DataKey::from_bytes(&key).seal(task, input, room)?;
+        let capacity = input.len().next_multiple_of(FILE_CAPACITY);
+        let sealed = DataKey::from_bytes(&key).seal(task, input, capacity)?;
         Ok((key, [&FILE_MARK, task.0.as_bytes().as_slice(), &sealed].concat()))
     }
 
@@ -75,8 +75,8 @@ impl InputFile {
 
     /// Whether a file that begins with these bytes could be taken for an input.
     #[must_use]
-    pub fn may_begin_with(piece: &[u8]) -> bool {
-        let fits = |mark: &[u8; 16]| mark.iter().zip(piece).all(|(mark, byte)| mark == byte);
+    pub fn may_begin_with(chunk: &[u8]) -> bool {
+        let fits = |mark: &[u8; 16]| mark.iter().zip(chunk).all(|(mark, byte)| mark == byte);
         fits(&FILE_MARK) || fits(&CHUNKED_MARK)
     }
 
@@ -136,7 +136,8 @@ impl InputFile {
         if input.is_empty() || input.len().div_ceil(CHUNK_BYTES) != count {
             return None;
         }
-        let (cipher, mut tag) = (Cipher::new(&self.key), [0; TAG_BYTES]);
+        let cipher = Cipher::new(&self.key);
+        let mut tag = [0; TAG_BYTES];
         for (number, chunk) in input.chunks_mut(CHUNK_BYTES).enumerate() {
             file.read_exact(chunk).and_then(|()| file.read_exact(&mut tag)).ok()?;
             let nonce = nonce(number as u64, number + 1 == count);
@@ -238,7 +239,8 @@ mod tests {
     }
 
     fn in_chunks(input: &[u8]) -> (InputFile, Vec<u8>) {
-        let (key, bytes) = (Zeroizing::new([7; KEY_BYTES]), input.len() as u64);
+        let key = Zeroizing::new([7; KEY_BYTES]);
+        let bytes = input.len() as u64;
         let mut writer = InputWriter::with_key(key, Vec::new(), task(1), bytes).unwrap();
         for chunk in input.chunks(CHUNK_BYTES) {
             writer.write(&mut chunk.to_vec()).unwrap();
@@ -268,7 +270,7 @@ mod tests {
     #[test]
     fn chunks_open_only_if_all_are_there_in_their_order() {
         for bytes in [1, CHUNK_BYTES, 2 * CHUNK_BYTES + 1] {
-            let input: Vec<u8> = (0..bytes).map(|place| (place % 251) as u8).collect();
+            let input: Vec<u8> = (0..bytes).map(|position| (position % 251) as u8).collect();
             let (file, content) = in_chunks(&input);
             assert!(*file.open(&content).unwrap() == input, "{bytes} bytes");
         }

@@ -92,12 +92,12 @@ impl OneKey {
     }
 
     /// Encrypts the input's length, the input, and zeros as padding up to `room`.
-    fn encrypt(&self, task: TaskId, input: &[u8], room: usize) -> Result<Vec<u8>, SealError> {
+    fn encrypt(&self, task: TaskId, input: &[u8], capacity: usize) -> Result<Vec<u8>, SealError> {
         let length: Length = u32::try_from(input.len()).map_err(|_| SealError)?.to_le_bytes();
         let mut nonce = [0; NONCE_BYTES];
         UnwrapErr(SysRng).fill_bytes(&mut nonce);
         let head = [&NUMBERED[..], &self.number, &nonce].concat();
-        let end = head.len() + length.len() + room.max(input.len());
+        let end = head.len() + length.len() + capacity.max(input.len());
         // The only copy of the input becomes the ciphertext. It must not move before that.
         let mut sealed = Zeroizing::new(Vec::with_capacity(end + TAG_BYTES));
         [&head, &length[..], input].iter().for_each(|part| sealed.extend_from_slice(part));
@@ -268,8 +268,8 @@ impl DataKey {
     ///
     /// # Errors
     /// Fails only for inputs of 4 GiB or more.
-    pub fn seal(&self, task: TaskId, input: &[u8], room: usize) -> Result<Vec<u8>, SealError> {
-        self.seal_input(task, input, room, &TaskOptions::default())
+    pub fn seal(&self, task: TaskId, input: &[u8], capacity: usize) -> Result<Vec<u8>, SealError> {
+        self.seal_input(task, input, capacity, &TaskOptions::default())
     }
 
     /// Encrypts a task's input. One that is not kept gets a key that only this process holds.
@@ -277,12 +277,12 @@ impl DataKey {
         &self,
         task: TaskId,
         input: &[u8],
-        room: usize,
+        capacity: usize,
         options: &TaskOptions,
     ) -> Result<Vec<u8>, SealError> {
         match options.keeps_inputs {
-            true => self.0.get().first.encrypt(task, input, room),
-            false => self.1.make(task).encrypt(task, input, room),
+            true => self.0.get().first.encrypt(task, input, capacity),
+            false => self.1.make(task).encrypt(task, input, capacity),
         }
     }
 
@@ -308,7 +308,7 @@ impl DataKey {
             // The ledger lists the blobs of such tasks.
             _ if Self::is_not_kept(sealed) => Ok(None),
             Ok(CircuitInput::User(input)) => {
-                Ok(InputFile::referred_to(&input.inputs).map(|it| *it.digest()))
+                Ok(InputFile::referred_to(&input.inputs).map(|file| *file.digest()))
             }
             Ok(_) | Err(OpenInputError::Decode(_)) => Ok(None),
             Err(OpenInputError::Sealed(error)) => Err(*error),
@@ -326,8 +326,8 @@ impl DataKey {
         if Self::is_not_kept(sealed) || number_of(sealed).is_some_and(is_current) {
             return Ok(None);
         }
-        let Opened { input, room } = self.decrypt(task, sealed)?;
-        let resealed = self.seal(task, &input, room);
+        let Opened { input, capacity } = self.decrypt(task, sealed)?;
+        let resealed = self.seal(task, &input, capacity);
         resealed.map(Some).map_err(|_| OpenError::Unreadable)
     }
 
@@ -346,7 +346,7 @@ impl DataKey {
         }
         // A stored input may have neither a key number nor padding.
         let by_any = keys().find_map(|key| key.decrypt(task, sealed));
-        let by_any = by_any.map(|input| Opened { input, room: 0 });
+        let by_any = by_any.map(|input| Opened { input, capacity: 0 });
         let is_of_another_key = numbered.is_some() && named.is_none();
         by_any.ok_or(if is_of_another_key { OpenError::UnknownKey } else { OpenError::Unreadable })
     }
@@ -396,7 +396,7 @@ impl DataKey {
 struct Opened {
     input: Zeroizing<Vec<u8>>,
     /// The length to which it was padded.
-    room: usize,
+    capacity: usize,
 }
 
 impl Opened {
@@ -404,10 +404,10 @@ impl Opened {
     fn from_filled(mut input: Zeroizing<Vec<u8>>) -> Option<Self> {
         let (length, padded): (&Length, _) = input.split_first_chunk()?;
         let length = u32::from_le_bytes(*length) as usize;
-        let room = padded.len();
+        let capacity = padded.len();
         input.drain(..size_of::<Length>());
         input.truncate(length);
-        (length <= room).then_some(Self { input, room })
+        (length <= capacity).then_some(Self { input, capacity })
     }
 }
 
@@ -482,8 +482,10 @@ mod tests {
             std::fs::write(&path, lines.join("\n")).unwrap();
             DataKey::load(&path).unwrap().unwrap()
         };
-        let (old, new) = (keys(&[1]), keys(&[2]));
-        let (before, after) = (keys(&[1, 2]), keys(&[2, 1]));
+        let old = keys(&[1]);
+        let new = keys(&[2]);
+        let before = keys(&[1, 2]);
+        let after = keys(&[2, 1]);
         for sealed in [old.seal(task(1), b"x", 9).unwrap(), sealed_by_0_1_0([1; 32], b"x")] {
             assert_eq!(after.open(task(1), &sealed).unwrap().as_slice(), b"x");
             let resealed = after.reseal(task(1), &sealed).unwrap().unwrap();
@@ -509,7 +511,8 @@ mod tests {
     #[test]
     fn a_store_follows_its_key_file_through_a_replacement_and_not_beyond() {
         let folder = tempfile::tempdir().unwrap();
-        let (path, marker) = (folder.path().join("data.key"), folder.path().join("data-key.id"));
+        let path = folder.path().join("data.key");
+        let marker = folder.path().join("data-key.id");
         let open_with = |bytes: &[u8]| {
             let lines: Vec<String> = bytes.iter().map(|byte| hex::encode([*byte; 32])).collect();
             std::fs::write(&path, lines.join("\n")).unwrap();
@@ -548,7 +551,8 @@ mod tests {
     #[test]
     fn a_store_takes_no_key_but_its_own() {
         let folder = tempfile::tempdir().unwrap();
-        let (path, marker) = (folder.path().join("data.key"), folder.path().join("data-key.id"));
+        let path = folder.path().join("data.key");
+        let marker = folder.path().join("data-key.id");
         let sealed = DataKey::for_store(&path, &marker).unwrap().seal(task(1), b"x", 0).unwrap();
         assert!(DataKey::for_store(&path, &marker).unwrap().open(task(1), &sealed).is_ok());
         let own = std::fs::read_to_string(&path).unwrap();

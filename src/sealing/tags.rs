@@ -126,7 +126,8 @@ mod tests {
 
     #[test]
     fn only_other_values_or_another_key_make_a_difference() {
-        let (key, tenant) = (DataKey::from_bytes(&[7; 32]), TenantId(1));
+        let key = DataKey::from_bytes(&[7; 32]);
+        let tenant = TenantId(1);
         let first = r#"{"a": [1, 2], "b": {"x": 256}}"#;
         let tag = key.tag(tenant, &digest("k", first), true);
         let matches = |inputs| key.matches(&tag, tenant, &digest("k", inputs)).unwrap();
@@ -148,10 +149,11 @@ mod tests {
 
     #[test]
     fn the_data_key_confirms_no_guess_at_inputs_that_are_not_kept() {
-        let (tenant, inputs) = (TenantId(1), digest("order-1", r#"{"pin": 1234}"#));
+        let tenant = TenantId(1);
+        let inputs = digest("order-1", r#"{"pin": 1234}"#);
         let leader = DataKey::from_bytes(&[7; 32]);
-        let (kept, not_kept) =
-            (leader.tag(tenant, &inputs, true), leader.tag(tenant, &inputs, false));
+        let kept = leader.tag(tenant, &inputs, true);
+        let not_kept = leader.tag(tenant, &inputs, false);
         assert_eq!(leader.clone().matches(&not_kept, tenant, &inputs), Some(true));
         let successor = DataKey::from_bytes(&[7; 32]);
         assert_eq!(successor.matches(&kept, tenant, &inputs), Some(true));

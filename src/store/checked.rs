@@ -95,7 +95,7 @@ impl Store {
         let path = damaged_path(&self.path(&id.digest));
         self.shared.state.lock().reconsidered.insert(id.digest)
             && hash_file(id.kind, &path).is_ok_and(|found| found == id.digest)
-            && zkpnet_system::open_for_upkeep(&path)
+            && zkpnet_system::open_for_maintenance(&path)
                 .is_ok_and(|file| self.put_in_place(id.digest, &path, &file).is_ok())
     }
 
@@ -155,7 +155,8 @@ impl Pin {
 impl Scrub {
     /// Reads up to so many more bytes. Returns whether the blob is now known to be sound.
     pub fn step(&mut self, bytes_max: u64) -> Result<bool, FileError> {
-        let (store, name) = (&self.pin.store, self.id.digest);
+        let store = &self.pin.store;
+        let name = self.id.digest;
         match self.hasher.read((&self.file).take(bytes_max)) {
             Ok(read) if read == bytes_max => return Ok(false),
             Ok(_) if self.hasher.digest() == name => return Ok(true),

@@ -23,13 +23,14 @@ impl Store {
         let (text, _) = self.read(&claim, 0, CLAIM_BYTES_MAX).ok()?;
         let text = str::from_utf8(&text).ok()?.strip_prefix(CLAIM_MARK)?.strip_suffix('\n')?;
         let (tenant, digest) = text.split_once(" has uploaded ")?;
-        let (tenant, digest) = (TenantId(tenant.parse().ok()?), digest.parse().ok()?);
+        let tenant = TenantId(tenant.parse().ok()?);
+        let digest = digest.parse().ok()?;
         (Self::claim(tenant, digest) == Some(claim)).then_some((tenant, digest))
     }
 
     /// Whether a file that begins with these bytes could be taken for a claim.
     #[must_use]
-    pub fn may_be_claim(piece: &[u8]) -> bool {
-        CLAIM_MARK.bytes().zip(piece).all(|(mark, byte)| mark == *byte)
+    pub fn may_be_claim(chunk: &[u8]) -> bool {
+        CLAIM_MARK.bytes().zip(chunk).all(|(mark, byte)| mark == *byte)
     }
 }

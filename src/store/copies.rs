@@ -35,7 +35,7 @@ impl Store {
         self.shared.state.lock().copies.bytes = in_bucket;
         let sweep = self.begin_sweep();
         let entries = self.entries()?;
-        let copies = entries.iter().filter_map(|it| Some((it, self.copy(it)?)));
+        let copies = entries.iter().filter_map(|entry| Some((entry, self.copy(entry)?)));
         let mut copies: Vec<(&Entry, (Digest, u64))> = copies.collect();
         let used_at = {
             let mut state = self.shared.state.lock();

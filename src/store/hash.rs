@@ -31,13 +31,14 @@ impl Hasher {
 
     /// Reads to the end. Returns how many bytes that were.
     pub(super) fn read(&mut self, mut source: impl Read) -> io::Result<u64> {
-        let (mut bytes, mut piece) = (0, vec![0; 128 << 10]);
+        let mut bytes = 0;
+        let mut chunk = vec![0; 128 << 10];
         loop {
-            let length = source.read(&mut piece)?;
+            let length = source.read(&mut chunk)?;
             if length == 0 {
                 return Ok(bytes);
             }
-            self.update(&piece[..length]);
+            self.update(&chunk[..length]);
             bytes += length as u64;
         }
     }

@@ -69,11 +69,11 @@ impl Store {
         from: TenantId,
         offset: u64,
         total: u64,
-        piece: &[u8],
+        chunk: &[u8],
     ) -> Result<Progress, FileError> {
         let bytes_max =
             if id.kind == BlobKind::File { FILE_BYTES_CEILING } else { SENT_KEY_BYTES_MAX };
-        let end = offset.saturating_add(piece.len() as u64);
+        let end = offset.saturating_add(chunk.len() as u64);
         if !(1..=bytes_max).contains(&total) || end > total {
             return Err(FileError::Size(total));
         }
@@ -98,7 +98,7 @@ impl Store {
             if id.kind == BlobKind::File {
                 self.reserve(&file, total).inspect_err(|_| drop(fs::remove_file(path)))?;
             }
-            if let Err(error) = file.seek(SeekFrom::End(0)).and_then(|_| file.write_all(piece)) {
+            if let Err(error) = file.seek(SeekFrom::End(0)).and_then(|_| file.write_all(chunk)) {
                 // The next piece must find the length that the sender knows.
                 let _ = file.set_len(offset);
                 return Err(failed("write", path)(error));
@@ -122,7 +122,8 @@ impl Store {
 
     fn accept_file(&self, digest: Digest, part: &Path, file: &File) -> Result<(), FileError> {
         let changed = modified(part);
-        let (expected, found) = (digest, hash_file(BlobKind::File, part)?);
+        let expected = digest;
+        let found = hash_file(BlobKind::File, part)?;
         if found != expected {
             fs::remove_file(part).map_err(failed("delete", part))?;
             return Err(FileError::OtherContent { expected, found });

@@ -65,6 +65,7 @@ impl Store {
 }
 
 pub(super) fn not_a_key(path: &Path, circuit: &CircuitSpec, reason: impl ToString) -> KeyError {
-    let (circuit, reason) = (circuit.name.to_owned(), reason.to_string());
+    let circuit = circuit.name.to_owned();
+    let reason = reason.to_string();
     KeyError::NotAKey { path: path.to_owned(), circuit, reason }
 }

@@ -21,6 +21,7 @@ pub mod bucket;
 mod checked;
 mod claims;
 mod copies;
+mod free_space;
 mod hash;
 mod incoming;
 mod key_file;
@@ -29,7 +30,6 @@ mod lacking;
 mod old_keys;
 mod outgoing;
 mod presence;
-mod room;
 mod sweep;
 #[cfg(test)]
 mod tests;
@@ -55,7 +55,7 @@ use std::time::{Instant, SystemTime};
 use zkpnet_ledger::{BlobId, Digest};
 
 /// The size of the largest piece.
-pub const PIECE_BYTES_MAX: usize = 8 << 20;
+pub const CHUNK_BYTES_MAX: usize = 8 << 20;
 /// The size of the largest piece that a client downloads. Many slow clients can have one each.
 pub const DOWNLOAD_BYTES_MAX: usize = 256 << 10;
 
@@ -167,7 +167,7 @@ impl Store {
 
     /// Keeps a blob from being deleted, whether it is here yet or not.
     pub fn pin(&self, digest: Digest) -> Pin {
-        let (digest, mut state) = (digest, self.shared.state.lock());
+        let mut state = self.shared.state.lock();
         *state.pins.entry(digest).or_default() += 1;
         state
             .sweeps

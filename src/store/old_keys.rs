@@ -149,8 +149,8 @@ impl Store {
 
     /// Call this before the pair's key file is set aside.
     pub(super) fn set_manifest_aside(&self, digest: &Digest) {
-        let (path, aside) =
-            (self.pair_file(digest, "json"), self.pair_file(digest, "json-damaged"));
+        let path = self.pair_file(digest, "json");
+        let aside = self.pair_file(digest, "json-damaged");
         // If this fails, the missing key file still makes the pair incomplete.
         let _ = zkpnet_system::rename(&path, &aside);
     }
@@ -170,7 +170,8 @@ impl Store {
     /// The smallest digest of a pair for the circuit, with the constraints of this version. Fails
     /// if there is none, but some manifest cannot be read: it may belong to the missing key.
     pub(super) fn find_pair(&self, circuit: &CircuitSpec) -> Result<Option<Digest>, KeyError> {
-        let (mut found, mut unreadable) = (Vec::new(), None);
+        let mut found = Vec::new();
+        let mut unreadable = None;
         for entry in fs::read_dir(&self.keys_dir).map_err(failed("list", &self.keys_dir))? {
             let name = entry.map_err(failed("list", &self.keys_dir))?.file_name();
             let name = name.to_str().and_then(|name| name.strip_suffix(".json"));

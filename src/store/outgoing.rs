@@ -32,10 +32,10 @@ impl Outgoing {
         }
         self.file.seek(SeekFrom::Start(offset)).map_err(failed("read", &self.path))?;
         let length = (total - offset).min(bytes_max as u64);
-        let mut piece = Vec::with_capacity(usize::try_from(length).unwrap_or(0));
+        let mut chunk = Vec::with_capacity(usize::try_from(length).unwrap_or(0));
         let mut rest = (&self.file).take(length);
-        rest.read_to_end(&mut piece).map_err(failed("read", &self.path))?;
-        Ok((piece, total))
+        rest.read_to_end(&mut chunk).map_err(failed("read", &self.path))?;
+        Ok((chunk, total))
     }
 }
 

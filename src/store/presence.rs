@@ -19,9 +19,10 @@ pub struct Presence {
 impl Store {
     /// Tells other processes that this one uses the folder, until the result is dropped.
     pub fn be_present(&self) -> Presence {
-        let (folder, name) = (self.keys_dir.clone(), uuid::Uuid::new_v4());
-        let (unlocked, path) =
-            (folder.join(format!(".{name}")), folder.join(format!("{PREFIX}{name}")));
+        let folder = self.keys_dir.clone();
+        let name = uuid::Uuid::new_v4();
+        let unlocked = folder.join(format!(".{name}"));
+        let path = folder.join(format!("{PREFIX}{name}"));
         // Others delete a file with the prefix that is not locked.
         let file =
             File::create(&unlocked).ok().filter(|file| zkpnet_system::try_lock(file).is_ok());

@@ -99,7 +99,8 @@ impl Store {
         if !self.is_cache() {
             return Ok(());
         }
-        let (path, from) = (self.path(&digest), TenantId::DEFAULT);
+        let path = self.path(&digest);
+        let from = TenantId::DEFAULT;
         let entries = [
             Entry { name: Name::Part(digest, from), path: self.part(&digest, from.0) },
             Entry { name: Name::Damaged(digest), path: damaged_path(&path) },
@@ -113,7 +114,8 @@ impl Store {
     pub fn evict_by_head(&self, accepts: impl Fn(&[u8]) -> bool) -> Result<(), FileError> {
         for entry in self.entries()? {
             let mut head = Vec::new();
-            let read = File::open(&entry.path).and_then(|it| it.take(64).read_to_end(&mut head));
+            let read =
+                File::open(&entry.path).and_then(|file| file.take(64).read_to_end(&mut head));
             if let Some(digest) = entry.name.digest().filter(|_| read.is_ok() && accepts(&head)) {
                 self.evict(digest)?;
             }
@@ -143,7 +145,7 @@ impl Sweep {
                 // In a cache it is never the last copy, and its replacement may need the room.
                 Name::Damaged(_) if is_cache => false,
                 Name::Complete(_) if state.held.strong_count() > 0 => true,
-                name => name.digest().is_some_and(|it| self.has_seen_pinned(it)),
+                name => name.digest().is_some_and(|digest| self.has_seen_pinned(digest)),
             };
         if is_in_use {
             return Ok(false);

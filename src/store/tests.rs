@@ -17,16 +17,17 @@ fn delete_all(listing: &Listing) -> usize {
     listing.entries.iter().filter(|entry| listing.sweep.delete(entry).unwrap()).count()
 }
 
-fn write(store: &Store, content: &[u8], offset: u64, piece: &[u8]) -> Result<Progress, FileError> {
+fn write(store: &Store, content: &[u8], offset: u64, chunk: &[u8]) -> Result<Progress, FileError> {
     let id = BlobId::file(sha256(content).unwrap());
-    store.receive(id, TenantId::DEFAULT, offset, content.len() as u64, piece)
+    store.receive(id, TenantId::DEFAULT, offset, content.len() as u64, chunk)
 }
 
 #[test]
 fn a_file_comes_in_pieces_and_is_there_when_it_is_complete() {
     let folder = tempfile::tempdir().unwrap();
     let store = Store::at(folder.path().join("files"));
-    let (content, name) = (b"hello world", sha256(&b"hello world"[..]).unwrap());
+    let content = b"hello world";
+    let name = sha256(&b"hello world"[..]).unwrap();
     assert_eq!(write(&store, content, 0, b"hello ").unwrap(), Progress::Partial(6));
     assert!(!store.has(&name) && store.file(&name).is_err());
     let gap = write(&store, content, 0, b"hello ").unwrap_err();
@@ -59,7 +60,8 @@ fn a_file_with_another_content_is_deleted_and_can_be_sent_again() {
 #[test]
 fn a_claim_of_earlier_rules_names_its_tenant_and_its_file() {
     let folder = tempfile::tempdir().unwrap();
-    let (store, file) = (Store::at(folder.path()), Digest([1; 32]));
+    let store = Store::at(folder.path());
+    let file = Digest([1; 32]);
     let text = format!("zkpnet: tenant 7 has uploaded {file}\n");
     let claim = put(&store, text.as_bytes()).digest;
     assert_eq!(Store::claim(TenantId(7), file), Some(claim));
@@ -78,7 +80,7 @@ fn a_cache_evicts_the_files_that_were_used_least_recently() {
     }
     store.renew(&names[0]);
     store.limit_as_cache(6);
-    store.make_room(0).unwrap();
+    store.make_space(0).unwrap();
     assert_eq!(names.map(|name| store.has(&name)), [true, false, true]);
 }
 
@@ -180,12 +182,14 @@ fn a_sweep_spares_what_was_pinned_since_it_began() {
     let store = Store::at(folder.path());
     let [before, during, free] = [b"a", b"b", b"c"].map(|content| put(&store, content));
     fs::write(folder.path().join("notes.txt"), "not ours").unwrap();
-    let (pin, draft) = (store.pin(before.digest), store.begin(1).unwrap());
+    let pin = store.pin(before.digest);
+    let draft = store.begin(1).unwrap();
     let listing = store.list().unwrap();
     drop((pin, store.pin(during.digest)));
     assert_eq!(delete_all(&listing), 1);
     assert_eq!(store.holding(free), Holding::Missing);
-    let (first, second) = (store.hold(), store.hold());
+    let first = store.hold();
+    let second = store.hold();
     drop(second);
     assert_eq!(delete_all(&store.list().unwrap()), 0, "a backup is being taken");
     drop((first, draft));
@@ -197,18 +201,20 @@ fn a_sweep_spares_what_was_pinned_since_it_began() {
 fn a_file_that_cannot_fit_is_refused_by_its_announced_size_and_leaves_nothing() {
     let folder = tempfile::tempdir().unwrap();
     let store = Store::at(folder.path());
-    let (kept, id) = (put(&store, b"kept"), BlobId::file(Digest([1; 32])));
+    let kept = put(&store, b"kept");
+    let id = BlobId::file(Digest([1; 32]));
     let left_over = store.part(&Digest([2; 32]), 7);
     fs::write(&left_over, b"from before a restart").unwrap();
     store.receive(BlobId::file(Digest([3; 32])), TenantId(7), 0, 9, b"sent").unwrap();
     store.keep_free(1, u64::MAX / 2);
-    assert!(matches!(store.make_room_for_upload(5), Err(FileError::NoRoom { bytes: 5, .. })));
+    assert!(matches!(store.make_space_for_upload(5), Err(FileError::NoSpace { bytes: 5, .. })));
     store.begin(5).unwrap();
     store.keep_free(u64::MAX, 0);
     let refused = store.receive(id, TenantId(7), 0, 1 << 30, b"x").unwrap_err();
     assert!(refused.to_string().contains("storage.free_bytes_min"), "{refused}");
-    assert!(matches!(store.begin(1), Err(FileError::NoRoom { .. })));
-    let mut names: Vec<_> = store.entries().unwrap().iter().map(|it| it.name.digest()).collect();
+    assert!(matches!(store.begin(1), Err(FileError::NoSpace { .. })));
+    let mut names: Vec<_> =
+        store.entries().unwrap().iter().map(|entry| entry.name.digest()).collect();
     names.sort();
     assert_eq!(names, [Some(Digest([3; 32])), Some(kept.digest)]);
 }
@@ -221,7 +227,7 @@ fn a_cache_evicts_before_it_takes_a_file() {
     let _pin = store.pin(pinned.digest);
     store.limit_as_cache(12);
     store.receive(BlobId::file(Digest([1; 32])), TenantId::DEFAULT, 0, 5, b"x").unwrap();
-    assert_eq!([pinned, unused].map(|it| store.holding(it)), [Holding::Here(5), Holding::Missing]);
+    assert_eq!([pinned, unused].map(|id| store.holding(id)), [Holding::Here(5), Holding::Missing]);
 }
 
 #[test]

@@ -110,7 +110,8 @@ impl Circuit<Scalar> for TestCircuit {
         };
         match self {
             Self::Products(count) => {
-                let (first, second) = (random(), random());
+                let first = random();
+                let second = random();
                 let mut a = AllocatedNum::alloc(&mut *cs, || Ok(first))?;
                 let mut b = AllocatedNum::alloc(&mut *cs, || Ok(second))?;
                 for _ in 0..count {
@@ -164,7 +165,9 @@ impl R1cs {
             let nonzero = terms.as_ref().iter().filter(|(_, factor)| *factor != Scalar::ZERO);
             nonzero.map(|(variable, factor)| (fr(factor), column(variable))).collect()
         };
-        [0, 1, 2].map(|matrix| self.constraints.iter().map(|it| row(&it[matrix])).collect())
+        [0, 1, 2].map(|matrix| {
+            self.constraints.iter().map(|constraint| row(&constraint[matrix])).collect()
+        })
     }
 
     /// arkworks' proof for `r = s = 0`.

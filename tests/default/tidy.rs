@@ -27,7 +27,7 @@ fn files_with(folder: &Path, extension: &str) -> Vec<PathBuf> {
 /// The files of the service, the prover and its bindings.
 fn all_files() -> Vec<PathBuf> {
     ["src", "crates", "bindings/embedded", "bindings/c", "bindings/node"]
-        .map(|it| rust_files(&root().join(it)))
+        .map(|folder| rust_files(&root().join(folder)))
         .concat()
 }
 
@@ -41,8 +41,8 @@ fn source() -> PathBuf {
 
 /// A crate's files.
 fn files_of(module: &str) -> Vec<PathBuf> {
-    let places = [source().join(module), root().join("crates").join(module).join("src")];
-    rust_files(places.iter().find(|folder| folder.is_dir()).unwrap())
+    let positions = [source().join(module), root().join("crates").join(module).join("src")];
+    rust_files(positions.iter().find(|folder| folder.is_dir()).unwrap())
 }
 
 /// The code without comments, and without the items that only tests have.
@@ -51,7 +51,8 @@ fn code_of(file: &Path) -> String {
     let mut code = Vec::new();
     let mut lines = text.lines().filter(|line| !line.trim_start().starts_with("//"));
     while let Some(line) = lines.next() {
-        if !["#[cfg(test)]", "#[cfg(all(test"].iter().any(|it| line.trim().starts_with(it)) {
+        if !["#[cfg(test)]", "#[cfg(all(test"].iter().any(|prefix| line.trim().starts_with(prefix))
+        {
             code.push(line);
             continue;
         }
@@ -69,7 +70,7 @@ fn code_of(file: &Path) -> String {
 
 fn is_test_file(file: &Path) -> bool {
     let stem = file.file_stem().unwrap().to_string_lossy();
-    file.components().any(|part| ["tests", "examples"].iter().any(|it| part.as_os_str() == *it))
+    file.components().any(|part| ["tests", "examples"].iter().any(|name| part.as_os_str() == *name))
         || stem == "tests"
         || stem.ends_with("_tests")
 }
@@ -78,9 +79,9 @@ fn is_test_file(file: &Path) -> bool {
 fn crates() -> Vec<PathBuf> {
     let manifests = ["bindings", "crates", "src"]
         .into_iter()
-        .flat_map(|it| files_with(&root().join(it), "toml"));
+        .flat_map(|folder| files_with(&root().join(folder), "toml"));
     manifests
-        .filter(|it| !is_test_file(it))
+        .filter(|manifest| !is_test_file(manifest))
         .map(|manifest| manifest.parent().unwrap().to_owned())
         .collect()
 }
@@ -90,16 +91,18 @@ fn each_crate_imports_what_the_architecture_allows() {
     let page = fs::read_to_string(root().join("ARCHITECTURE.md")).unwrap();
     let mut allowed = BTreeMap::<&str, BTreeSet<&str>>::new();
     for row in page.lines().filter_map(|line| line.strip_prefix("| `")) {
-        let (folder, listed) = (row.split('`').next().unwrap(), row.split('|').nth(2).unwrap());
+        let folder = row.split('`').next().unwrap();
+        let listed = row.split('|').nth(2).unwrap();
         let manifest = fs::read_to_string(root().join(folder).join("Cargo.toml")).unwrap();
         let own = manifest.lines().filter_map(|line| line.strip_prefix("zkpnet-"));
-        let mut imported: BTreeSet<_> = own.filter_map(|it| it.split(['.', ' ']).next()).collect();
+        let mut imported: BTreeSet<_> =
+            own.filter_map(|line| line.split(['.', ' ']).next()).collect();
         imported.retain(|name| !name.starts_with("test-"));
         let mut below = BTreeSet::new();
         for name in listed.split([',', ' ']).filter(|name| !name.is_empty()) {
             assert!(imported.contains(name), "{folder} does not import {name}");
             let is_prover =
-                ["crates", "bindings"].iter().any(|it| root().join(it).join(name).exists());
+                ["crates", "bindings"].iter().any(|top| root().join(top).join(name).exists());
             assert!(is_prover || folder.starts_with("src/"), "{folder} imports the service");
             below.extend(allowed.get(name).expect("a crate imports only from the rows above"));
             below.insert(name);
@@ -135,7 +138,7 @@ fn the_prover_needs_no_runtime_network_database_or_argument_parser() {
 fn the_modules_of_a_folder_import_each_other_in_one_direction() {
     assert!(!imports_between_modules(&source().join("actors")).is_empty());
     for folder in crates().into_iter().chain([source().join("node")]) {
-        let folder = Some(folder.join("src")).filter(|it| it.exists()).unwrap_or(folder);
+        let folder = Some(folder.join("src")).filter(|source| source.exists()).unwrap_or(folder);
         let mut imports = imports_between_modules(&folder);
         loop {
             // An import that is part of a circle begins where another one ends.
@@ -188,7 +191,7 @@ fn paths_in(code: &str) -> Vec<String> {
     let mut paths: Vec<String> = code
         .split(';')
         .filter_map(|part| part.rsplit_once("use "))
-        .flat_map(|it| expand(it.1))
+        .flat_map(|split| expand(split.1))
         .collect();
     let elsewhere = code.split(|c: char| !c.is_alphanumeric() && c != '_' && c != ':');
     paths.extend(elsewhere.filter(|word| word.contains("::")).map(str::to_owned));
@@ -291,7 +294,7 @@ fn no_comment_is_wider_than_100_columns() {
     let mut wrong = Vec::new();
     for file in ["src", "crates", "bindings", "tests", "benches"]
         .iter()
-        .flat_map(|it| rust_files(&root.join(it)))
+        .flat_map(|folder| rust_files(&root.join(folder)))
     {
         let text = fs::read_to_string(&file).unwrap();
         let is_wide =
@@ -311,7 +314,7 @@ const LONG_FUNCTIONS: &[&str] = &["src/ledger/apply.rs: decide"];
 #[test]
 fn no_function_is_longer_than_70_lines() {
     let files = ["src", "bindings", "crates/builtin", "crates/offline", "crates/prover"];
-    let files = files.map(|it| rust_files(&root().join(it))).concat();
+    let files = files.map(|folder| rust_files(&root().join(folder))).concat();
     let mut long = Vec::new();
     for file in files.iter().filter(|file| !is_test_file(file)) {
         let text = fs::read_to_string(file).unwrap();
@@ -390,7 +393,7 @@ fn every_document_is_in_the_book_and_its_links_work() {
         let (path, anchor) = link.split_once('#').unwrap_or((link, ""));
         let target = if path.is_empty() { Ok(page.clone()) } else { find(page, path) };
         target.is_ok_and(|target| {
-            let has_anchor = || read_page(&target).0.iter().any(|it| it == anchor);
+            let has_anchor = || read_page(&target).0.iter().any(|known| known == anchor);
             target.extension().is_none_or(|extension| extension != "md")
                 || book.contains(&target) && (anchor.is_empty() || has_anchor())
         })
@@ -487,7 +490,7 @@ fn a_file_that_calls_unix_knows_of_other_systems() {
         let name = file.strip_prefix(root()).unwrap().to_string_lossy();
         let is_gated = ["unix", "linux"].iter().any(|system| {
             name.contains(system)
-                || code.lines().any(|it| it.contains("[cfg(") && it.contains(system))
+                || code.lines().any(|line| line.contains("[cfg(") && line.contains(system))
         });
         let has_call = calls.iter().any(|call| code.contains(call));
         assert!(is_gated || !has_call || file.ends_with("tidy.rs"), "{name}");

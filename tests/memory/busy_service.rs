@@ -148,8 +148,11 @@ impl Service {
     }
 
     fn start(&mut self, task: TaskId) {
-        let (attempt, incarnation, at) = (Attempt(1), Incarnation(1), self.now);
-        let (term, worker) = (TERM, worker(task));
+        let attempt = Attempt(1);
+        let incarnation = Incarnation(1);
+        let at = self.now;
+        let term = TERM;
+        let worker = worker(task);
         let start = Command::StartAttempt { task, attempt, worker: worker.clone(), at };
         self.apply(&Command::GrantLease { term, task, attempt, worker, incarnation, at });
         self.apply(&start);
@@ -163,7 +166,9 @@ impl Service {
             proving_ms: PROOF_MS,
             verifying_ms: 1,
         });
-        let (attempt, worker, at) = (Attempt(1), worker(task), self.now);
+        let attempt = Attempt(1);
+        let worker = worker(task);
+        let at = self.now;
         self.apply(&Command::CompleteTask { task, attempt, worker, result, at });
     }
 

@@ -18,7 +18,8 @@ pub(crate) struct HttpsServer {
 
 /// Each CA has its own name, as real ones do.
 fn authority(name: &str) -> DevelopmentCertificates {
-    let (mut params, key) = (CertificateParams::default(), KeyPair::generate().unwrap());
+    let mut params = CertificateParams::default();
+    let key = KeyPair::generate().unwrap();
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     params.distinguished_name.push(DnType::CommonName, name);
     let certificate = params.self_signed(&key).unwrap().pem();

@@ -182,9 +182,9 @@ impl Job<'_> {
     }
 }
 
-fn task_id(answer: &str) -> String {
-    let task: Value = serde_json::from_str(answer).unwrap_or_else(|_| panic!("{answer}"));
-    task["task_id"].as_str().unwrap_or_else(|| panic!("{answer}")).to_owned()
+fn task_id(response: &str) -> String {
+    let task: Value = serde_json::from_str(response).unwrap_or_else(|_| panic!("{response}"));
+    task["task_id"].as_str().unwrap_or_else(|| panic!("{response}")).to_owned()
 }
 
 pub(crate) fn age_check(file: &str) -> PathBuf {
@@ -199,7 +199,7 @@ fn inputs(year: u16) -> Vec<u8> {
 
 /// A value of the field from its lowest bytes.
 fn value(bytes: &[u8]) -> [u8; 32] {
-    std::array::from_fn(|place| bytes.get(place).copied().unwrap_or(0))
+    std::array::from_fn(|position| bytes.get(position).copied().unwrap_or(0))
 }
 
 /// A circuit whose output is the square of wire 2. No constraint uses the other wires, so its key

@@ -46,7 +46,7 @@ mod libraries {
     }
 
     #[test]
-    #[ignore = "needs the tools of scripts/parts.sh --bindings"]
+    #[ignore = "needs the tools of scripts/install-tools.sh --bindings"]
     fn the_bindings_work_from_their_archives() {
         passes("nice -n 19 scripts/wasm.sh --clippy || [ $? = 77 ]");
         // The package has time limits for workers and downloads, so its tests must not starve.

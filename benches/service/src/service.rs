@@ -188,7 +188,8 @@ async fn through_the_service(
 }
 
 async fn client(load: Arc<Load>, time: TimeWindow) -> (u32, Faults) {
-    let (mut proofs, mut faults) = (0, Faults::default());
+    let mut proofs = 0;
+    let mut faults = Faults::default();
     while Instant::now() < time.ends {
         match one_task(&load, Instant::now()).await {
             Ok(_) => proofs += u32::from(time.counts(Instant::now())),

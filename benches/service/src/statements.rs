@@ -28,7 +28,8 @@ impl Leaves {
     }
 
     pub(crate) fn body(&self) -> Bytes {
-        let (run, number) = (self.run, self.next.fetch_add(1, Ordering::Relaxed));
+        let run = self.run;
+        let number = self.next.fetch_add(1, Ordering::Relaxed);
         Bytes::from(format!(
             "{{\"leaves\":[\"0x{run:016x}{number:016x}\",\"0x2\"],\"leaf_index\":0}}"
         ))

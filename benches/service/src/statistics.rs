@@ -98,10 +98,11 @@ pub(crate) fn quartiles(values: &[f64]) -> [f64; 3] {
     let mut sorted = values.to_vec();
     sorted.sort_by(f64::total_cmp);
     [0.25, 0.5, 0.75].map(|part| {
-        let place = part * (sorted.len().max(1) - 1) as f64;
-        let at = |place: f64| sorted.get(place as usize).copied().unwrap_or(f64::NAN);
-        let (below, above) = (at(place.floor()), at(place.ceil()));
-        below + (above - below) * place.fract()
+        let index = part * (sorted.len().max(1) - 1) as f64;
+        let at = |index: f64| sorted.get(index as usize).copied().unwrap_or(f64::NAN);
+        let below = at(index.floor());
+        let above = at(index.ceil());
+        below + (above - below) * index.fract()
     })
 }
 

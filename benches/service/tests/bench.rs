@@ -42,7 +42,8 @@ impl Service {
     fn with(settings: &'static [(&'static str, &'static str)]) -> Self {
         static ALONE: Mutex<()> = Mutex::new(());
         let alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
-        let ((stop, stopped), (sender, address)) = (oneshot::channel(), mpsc::channel());
+        let (stop, stopped) = oneshot::channel();
+        let (sender, address) = mpsc::channel();
         let folder = tempfile::tempdir().unwrap();
         let data = folder.path().display().to_string();
         let thread = std::thread::spawn(move || run_node(&data, settings, &sender, stopped));
@@ -148,7 +149,8 @@ fn bench(args: &[&str]) -> (Value, i32) {
 
 #[test]
 fn every_acknowledged_submission_is_a_task_and_a_follower_is_left_for_the_leader() {
-    let (service, follower) = (Service::start(), format!("http://{}", follower()));
+    let service = Service::start();
+    let follower = format!("http://{}", follower());
     let before = service.submitted();
     let servers = ["submit", "--server", &follower, "--server", &service.url];
     let (report, code) =
@@ -182,7 +184,8 @@ fn a_bench_of_tasks_tells_the_time_without_the_proving() {
 #[test]
 #[ignore = "is slow"]
 fn a_bench_of_any_circuit_takes_its_files_in_turn_and_has_every_task_proved() {
-    let (service, folder) = (Service::start(), tempfile::tempdir().unwrap());
+    let service = Service::start();
+    let folder = tempfile::tempdir().unwrap();
     let [valid, too_large] = [20, 31].map(|value| {
         let file = folder.path().join(format!("{value}.json"));
         let inputs = json!({"min": 18, "max": 30, "message": 1, "value": value, "blinding": "0x7c1e94d2a85f03b6e9417ad0c35b82f6d1"});

@@ -45,7 +45,7 @@ pub(crate) struct Outputs {
 struct Buffer {
     text: Out<u8>,
     size: Out<u64>,
-    room: u64,
+    capacity: u64,
 }
 
 impl Outputs {
@@ -58,9 +58,13 @@ impl Outputs {
         proof.checked("proof")?;
         public.checked("public_signals")?;
         Ok(Self {
-            proof: Buffer { room: proof_size.get("proof_size")?, text: proof, size: proof_size },
+            proof: Buffer {
+                capacity: proof_size.get("proof_size")?,
+                text: proof,
+                size: proof_size,
+            },
             public: Buffer {
-                room: public_size.get("public_size")?,
+                capacity: public_size.get("public_size")?,
                 text: public,
                 size: public_size,
             },
@@ -73,7 +77,7 @@ impl Outputs {
         // The next proof can be longer than this one, so a retry needs the upper bounds.
         let proof = PROOF_SIZE_MAX;
         let public = public_size_max(job.description().public_signals);
-        if self.public.fits(&signals) && self.proof.room >= PROOF_SIZE_MIN {
+        if self.public.fits(&signals) && self.proof.capacity >= PROOF_SIZE_MIN {
             let points = proof_json(&job.prove()?);
             if self.proof.fits(&points) {
                 self.proof.fill(&points)?;
@@ -88,11 +92,11 @@ impl Outputs {
 
 impl Buffer {
     const fn fits(&self, text: &str) -> bool {
-        (text.len() as u64) < self.room
+        (text.len() as u64) < self.capacity
     }
 
     fn fill(&self, text: &str) -> Result<(), Error> {
-        self.text.write_text(self.room, text);
+        self.text.write_text(self.capacity, text);
         self.size.set("size", text.len() as u64)
     }
 }

@@ -46,7 +46,7 @@ impl<T> Cache<T> {
         if let Some(value) = self.find(name) {
             return Ok(value);
         }
-        while !self.has_room_for(file.length) && self.evict() {}
+        while !self.has_capacity_for(file.length) && self.evict() {}
         let value = Arc::new(load(&mut file)?);
         if file.hash()? != name.0 {
             return Err(Error::Other(format!("{}: changed while it was read", file.kind)));
@@ -66,13 +66,13 @@ impl<T> Cache<T> {
 
     fn find(&self, name: Name) -> Option<Arc<T>> {
         let mut entries = self.entries();
-        let place = entries.iter().position(|entry| entry.name == name)?;
-        let entry = entries.remove(place)?;
+        let index = entries.iter().position(|entry| entry.name == name)?;
+        let entry = entries.remove(index)?;
         entries.push_back(entry);
         entries.back().map(|entry| entry.value.clone())
     }
 
-    fn has_room_for(&self, bytes: u64) -> bool {
+    fn has_capacity_for(&self, bytes: u64) -> bool {
         let entries = self.entries();
         let needed = bytes + entries.iter().map(|entry| entry.bytes).sum::<u64>();
         needed <= self.bytes_max && entries.len() < ENTRIES_MAX
@@ -117,10 +117,11 @@ mod tests {
 
     #[test]
     fn any_changed_byte_is_noticed_although_size_and_time_stay() {
-        let (cache, file) = (Cache::new(u64::MAX), tempfile::NamedTempFile::new().unwrap());
+        let cache = Cache::new(u64::MAX);
+        let file = tempfile::NamedTempFile::new().unwrap();
         let mut bytes = vec![0; 200_001];
-        for place in [1, 0, 100_000, 200_000] {
-            bytes[place] = 1;
+        for index in [1, 0, 100_000, 200_000] {
+            bytes[index] = 1;
             fs::write(&file, &bytes).unwrap();
             file.as_file().set_modified(std::time::UNIX_EPOCH).unwrap();
             assert!(!is_hit(&cache, Content::Path(file.path())));
@@ -130,7 +131,8 @@ mod tests {
 
     #[test]
     fn a_file_that_changes_while_it_loads_is_not_kept() {
-        let (cache, file) = (Cache::new(u64::MAX), tempfile::NamedTempFile::new().unwrap());
+        let cache = Cache::new(u64::MAX);
+        let file = tempfile::NamedTempFile::new().unwrap();
         fs::write(&file, "old").unwrap();
         let opened = Content::Path(file.path()).open("zkey").unwrap();
         let got =
@@ -142,7 +144,8 @@ mod tests {
     #[test]
     fn a_load_delays_no_hit_and_serves_all_who_wait_for_it() {
         let cache = Cache::new(u64::MAX);
-        let (known, new) = (Content::Bytes(b"known"), Content::Bytes(b"new"));
+        let known = Content::Bytes(b"known");
+        let new = Content::Bytes(b"new");
         assert!(!is_hit(&cache, known));
         thread::scope(|scope| {
             let load = |_: &mut Opened<'_>| {

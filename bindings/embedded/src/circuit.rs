@@ -56,9 +56,10 @@ impl Circuit {
 
     fn job(&self, witness: impl FnOnce() -> Result<Witness, Error>) -> Result<Job<'_>, Error> {
         let _permit = self.library.semaphore.acquire();
-        let (key, witness) = (&self.key.circuit, witness()?);
+        let key = &self.key.circuit;
+        let witness = witness()?;
         binding::check_witness(&witness, key.description().curve, key.calculator().wires())?;
-        self.library.make_room(key.proof_bound().on(rayon::current_num_threads()))?;
+        self.library.make_space(key.proof_bound().on(rayon::current_num_threads()))?;
         Ok(Job { key, witness, _permit })
     }
 }

@@ -24,12 +24,12 @@ impl<'a> Content<'a> {
 
     /// `kind` names the file in errors.
     pub(crate) fn open(self, kind: &'static str) -> Result<Opened<'a>, Error> {
-        let (place, length) = match self {
-            Self::Bytes(bytes) => (Place::Memory(Cursor::new(bytes)), bytes.len() as u64),
+        let (location, length) = match self {
+            Self::Bytes(bytes) => (Location::Memory(Cursor::new(bytes)), bytes.len() as u64),
             Self::Path(path) => open(path)
                 .map_err(|error| Error::Other(format!("{kind}: {error}: {}", path.display())))?,
         };
-        Ok(Opened { kind, length, place })
+        Ok(Opened { kind, length, location })
     }
 
     /// The number of public signals of a `.zkey`. This does not start the library, so a server can
@@ -44,21 +44,21 @@ impl<'a> Content<'a> {
     }
 }
 
-fn open(path: &Path) -> io::Result<(Place<'static>, u64)> {
+fn open(path: &Path) -> io::Result<(Location<'static>, u64)> {
     let file = system::open_if_regular(path)?;
     let file = file.ok_or_else(|| io::Error::other("not a regular file"))?;
     let length = file.metadata()?.len();
-    Ok((Place::Disk(file), length))
+    Ok((Location::Disk(file), length))
 }
 
 /// It stays the same file when another one is renamed to its path.
 pub(crate) struct Opened<'a> {
     pub(crate) kind: &'static str,
     pub(crate) length: u64,
-    place: Place<'a>,
+    location: Location<'a>,
 }
 
-enum Place<'a> {
+enum Location<'a> {
     Disk(File),
     Memory(Cursor<&'a [u8]>),
 }
@@ -70,9 +70,9 @@ impl<T: Read + Seek + Send> Reader for T {}
 impl Opened<'_> {
     /// Begins at the first byte.
     pub(crate) fn reader(&mut self) -> Result<&mut dyn Reader, LoadError> {
-        let reader: &mut dyn Reader = match &mut self.place {
-            Place::Disk(file) => file,
-            Place::Memory(bytes) => bytes,
+        let reader: &mut dyn Reader = match &mut self.location {
+            Location::Disk(file) => file,
+            Location::Memory(bytes) => bytes,
         };
         reader.rewind().map_err(|error| LoadError::from_system(self.kind, error))?;
         Ok(reader)
@@ -83,11 +83,12 @@ impl Opened<'_> {
     }
 
     pub(crate) fn hash(&mut self) -> Result<blake3::Hash, LoadError> {
-        if let Place::Memory(bytes) = &self.place {
+        if let Location::Memory(bytes) = &self.location {
             return Ok(blake3::hash(bytes.get_ref()));
         }
         // A mapping would save a copy, but ends the process if the file shrinks.
-        let hash = blake3::Hasher::new().update_reader(self.reader()?).map(|it| it.finalize());
+        let hash =
+            blake3::Hasher::new().update_reader(self.reader()?).map(|hasher| hasher.finalize());
         hash.map_err(|error| LoadError::from_system(self.kind, error))
     }
 }

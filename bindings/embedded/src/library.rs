@@ -90,13 +90,13 @@ impl Library {
         self.semaphore.at_once
     }
 
-    pub(crate) fn make_room(&self, bytes: u64) -> Result<(), Error> {
-        memory::make_room(bytes, || zkpnet_prover::Circuit::evict_tables() || self.keys.evict())
+    pub(crate) fn make_space(&self, bytes: u64) -> Result<(), Error> {
+        memory::make_space(bytes, || zkpnet_prover::Circuit::evict_tables() || self.keys.evict())
     }
 
-    fn make_room_to_compile(&self, module_bytes: u64) -> Result<(), Error> {
+    fn make_space_to_compile(&self, module_bytes: u64) -> Result<(), Error> {
         // Compiling makes several copies.
-        self.make_room(8 * module_bytes)
+        self.make_space(8 * module_bytes)
     }
 
     pub(crate) fn witness(
@@ -105,7 +105,7 @@ impl Library {
         json: &[u8],
         log: Log<'_>,
     ) -> Result<Witness, Error> {
-        generator.uncompiled_bytes().map_or(Ok(()), |bytes| self.make_room_to_compile(bytes))?;
+        generator.uncompiled_bytes().map_or(Ok(()), |bytes| self.make_space_to_compile(bytes))?;
         Ok(generator.witness(json, log)?)
     }
 
@@ -115,7 +115,7 @@ impl Library {
         file.as_key()?;
         self.keys.get(file, test_keys, |file| {
             // A key on BLS12-381 takes a third more than its file.
-            self.make_room(file.length + file.length / 3)?;
+            self.make_space(file.length + file.length / 3)?;
             let _release = Release;
             Ok(Key {
                 circuit: zkpnet_prover::Circuit::from_key(file.as_key()?, test_keys)?,
@@ -128,7 +128,7 @@ impl Library {
         let file = wasm.open("wasm")?;
         check_generator_size(file.length, LIMITS)?;
         self.generators.get(file, TestKeys::Refuse, |file| {
-            self.make_room_to_compile(file.length)?;
+            self.make_space_to_compile(file.length)?;
             let mut module = vec![0; file.length as usize];
             let read = file.reader()?.read_exact(&mut module);
             read.map_err(|error| LoadError::from_system("wasm", error))?;
@@ -149,7 +149,7 @@ impl Library {
 
     pub fn read_witness(&self, wtns: Content<'_>) -> Result<Witness, Error> {
         let mut file = wtns.open("wtns")?;
-        self.make_room(file.length)?;
+        self.make_space(file.length)?;
         Ok(Witness::read(file.reader()?).map_err(WitnessError::File)?)
     }
 

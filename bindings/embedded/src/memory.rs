@@ -14,7 +14,7 @@ static ALLOCATOR: Wiping<System> = Wiping(System);
 /// Rust ends the process when an allocation fails, as under `ulimit -v`. So large work first asks
 /// for its estimated memory, without touching it.
 /// `evict` drops tables or a cached key, and tells whether there were any.
-pub(crate) fn make_room(bytes: u64, evict: impl Fn() -> bool) -> Result<(), Error> {
+pub(crate) fn make_space(bytes: u64, evict: impl Fn() -> bool) -> Result<(), Error> {
     // Large blocks are rounded up, and `malloc` reserves this much for a new thread.
     let size = usize::try_from(bytes).unwrap_or(usize::MAX).saturating_add(64 << 20);
     if is_granted(size) {
@@ -48,7 +48,7 @@ mod tests {
     fn keys_are_evicted_only_if_the_system_refuses_and_before_the_call_fails() {
         let keys = Cell::new(3_u8);
         let evict = || keys.replace(keys.get().saturating_sub(1)) > 0;
-        assert_eq!((make_room(1, evict).is_ok(), keys.get()), (true, 3));
-        assert_eq!((make_room(1 << 60, evict).is_ok(), keys.get()), (false, 0));
+        assert_eq!((make_space(1, evict).is_ok(), keys.get()), (true, 3));
+        assert_eq!((make_space(1 << 60, evict).is_ok(), keys.get()), (false, 0));
     }
 }

@@ -45,8 +45,9 @@ mod tests {
 
     #[test]
     fn exactly_so_many_run_at_once() {
-        let (semaphore, together, running) =
-            (Semaphore::new(3), Barrier::new(3), AtomicUsize::new(0));
+        let semaphore = Semaphore::new(3);
+        let together = Barrier::new(3);
+        let running = AtomicUsize::new(0);
         let most = AtomicUsize::new(0);
         std::thread::scope(|scope| {
             for _ in 0..60 {

@@ -39,8 +39,8 @@ pub(crate) fn check_process() -> Result<(), Error> {
 /// A binding has its own copy of Rust's runtime, so a host in Rust keeps its hook.
 pub(crate) fn silence_panics() {
     panic::set_hook(Box::new(|panic| {
-        let place = panic.location().map(ToString::to_string).unwrap_or_default();
-        *DEFECT.lock().unwrap_or_else(PoisonError::into_inner) = place;
+        let index = panic.location().map(ToString::to_string).unwrap_or_default();
+        *DEFECT.lock().unwrap_or_else(PoisonError::into_inner) = index;
     }));
 }
 
@@ -83,8 +83,8 @@ pub(crate) fn caught<T>(work: impl FnOnce() -> Result<T, Error>) -> Result<T, Er
 }
 
 fn defect() -> Error {
-    let place = DEFECT.lock().unwrap_or_else(PoisonError::into_inner);
-    Error::Other(format!("zkpnet has a defect at {place}: please report it"))
+    let index = DEFECT.lock().unwrap_or_else(PoisonError::into_inner);
+    Error::Other(format!("zkpnet has a defect at {index}: please report it"))
 }
 
 fn no_thread(error: io::Error) -> Error {
@@ -97,7 +97,8 @@ mod tests {
 
     #[test]
     fn a_panic_becomes_an_error_with_its_place_and_without_its_message() {
-        let (usual, (send, receive)) = (panic::take_hook(), std::sync::mpsc::channel());
+        let usual = panic::take_hook();
+        let (send, receive) = std::sync::mpsc::channel();
         silence_panics();
         spawn(|| panic!("secret"), move |result| send.send(result).unwrap()).unwrap();
         let results: [Result<(), _>; 2] = [receive.recv().unwrap(), run(|| panic!("secret"))];

@@ -26,8 +26,8 @@ impl Bytes {
     }
 
     #[napi]
-    pub fn append(&mut self, piece: &[u8]) {
-        self.0.extend_from_slice(piece);
+    pub fn append(&mut self, chunk: &[u8]) {
+        self.0.extend_from_slice(chunk);
     }
 
     /// The garbage collector does not know how large the content is.
@@ -62,7 +62,8 @@ pub struct Circuit(Option<zkpnet_embedded::Circuit>);
 impl Circuit {
     #[napi]
     pub fn full_prove<'e>(&self, env: &'e Env, json: String, reduces: bool) -> Result<Object<'e>> {
-        let (circuit, mut json) = (self.loaded()?, json.into_bytes());
+        let circuit = self.loaded()?;
+        let mut json = json.into_bytes();
         promise(env, move |_, notes| {
             notes.reduced = binding::reduce(&mut json, circuit.input_field().filter(|_| reduces));
             prove(circuit.with_inputs(&json, Some(&mut |line| notes.log.push(line.into())))?)
@@ -71,7 +72,8 @@ impl Circuit {
 
     #[napi]
     pub fn prove<'e>(&self, env: &'e Env, wtns: Either<String, &mut Bytes>) -> Result<Object<'e>> {
-        let (circuit, wtns) = (self.loaded()?, File::take(wtns));
+        let circuit = self.loaded()?;
+        let wtns = File::take(wtns);
         promise(env, move |_, _| prove(circuit.with_witness(wtns.content())?))
     }
 
@@ -106,8 +108,9 @@ pub fn load<'e>(
     zkey: Either<String, &mut Bytes>,
     allows_test_keys: bool,
 ) -> Result<Object<'e>> {
-    let (wasm, zkey, test_keys) =
-        (wasm.map(File::take), File::take(zkey), binding::test_keys(allows_test_keys));
+    let wasm = wasm.map(File::take);
+    let zkey = File::take(zkey);
+    let test_keys = binding::test_keys(allows_test_keys);
     promise(env, move |library, _| {
         let wasm = wasm.as_ref().map(File::content);
         Ok(Circuit(Some(zkpnet_embedded::Circuit::load(library, wasm, zkey.content(), test_keys)?)))
@@ -121,7 +124,8 @@ pub fn calculate<'e>(
     json: String,
     reduces: bool,
 ) -> Result<Object<'e>> {
-    let (wasm, mut json) = (File::take(wasm), json.into_bytes());
+    let wasm = File::take(wasm);
+    let mut json = json.into_bytes();
     promise(env, move |library, notes| {
         let generator = library.generator(wasm.content())?;
         notes.reduced = binding::reduce(&mut json, generator.input_field().filter(|_| reduces));
@@ -216,7 +220,7 @@ fn promise<T: ToNapiValue + Send + 'static>(
     };
     let started = Library::spawn(work, move |outcome| {
         let (result, notes) = outcome.unwrap_or_else(|defect| (Err(defect), Notes::default()));
-        let error = result.as_ref().err().map(|it| (it.code().0, it.in_snarkjs_words()));
+        let error = result.as_ref().err().map(|error| (error.code().0, error.in_snarkjs_words()));
         deferred.resolve(move |_| Ok((result.ok(), error, notes.log, notes.reduced)));
     });
     started.map(|()| promise).map_err(thrown)

@@ -53,7 +53,8 @@ fn of_key(error: groth16::LoadError) -> Error {
 }
 
 fn key_file() -> Result<Zkey<Sparse>, LoadError> {
-    Zkey::open(Sparse::decode(&host::bytes())).map_err(|it| LoadError::from_format("zkey", &it))
+    Zkey::open(Sparse::decode(&host::bytes()))
+        .map_err(|error| LoadError::from_format("zkey", &error))
 }
 
 fn witness_file() -> Result<Witness, WitnessError> {
@@ -92,7 +93,8 @@ extern "C" fn wipe_stack() {
 extern "C" fn read_header() {
     call(|state| {
         let header = ZkeyHeader::read(Sparse::decode(&host::bytes()));
-        let header = state.header.insert(header.map_err(|it| LoadError::from_format("zkey", &it))?);
+        let header =
+            state.header.insert(header.map_err(|error| LoadError::from_format("zkey", &error))?);
         let shard = match header.curve {
             Curve::Bls12_381 => shard::empty::<Bls12_381>(header.clone()),
             Curve::Bn254 => shard::empty::<Bn254>(header.clone()),
@@ -163,7 +165,7 @@ extern "C" fn compute_witness(reduces: bool) {
 /// Takes a `.wtns` file, and gives its values.
 #[unsafe(no_mangle)]
 extern "C" fn export_witness() {
-    call(|_| Ok(witness_file().map(|it| respond(it.values().as_flattened()))?));
+    call(|_| Ok(witness_file().map(|witness| respond(witness.values().as_flattened()))?));
 }
 
 /// Takes a `.wtns` file, and keeps its witness.
@@ -188,7 +190,9 @@ extern "C" fn take_witness_file() {
 
 #[unsafe(no_mangle)]
 extern "C" fn witness_values() {
-    call(|state| ready(state.witness.as_ref()).map(|it| respond(it.values().as_flattened())));
+    call(|state| {
+        ready(state.witness.as_ref()).map(|witness| respond(witness.values().as_flattened()))
+    });
 }
 
 #[unsafe(no_mangle)]
@@ -229,7 +233,8 @@ extern "C" fn multiply_quotient() {
 #[unsafe(no_mangle)]
 extern "C" fn assemble() {
     call(|state| {
-        let (witness, verifier) = (ready(state.witness.take())?, ready(state.verifier.as_ref())?);
+        let witness = ready(state.witness.take())?;
+        let verifier = ready(state.verifier.as_ref())?;
         let signals = &witness.values()[1..=verifier.public_signals()];
         let mut blinding = Blinding::new(verifier.as_bytes(), witness.values());
         let proof = ready(state.shard.as_ref())?.assemble(
@@ -255,7 +260,7 @@ extern "C" fn verify(allows_test_keys: bool) {
         };
         respond(
             key.verify(&host::text(), &host::text())
-                .map_or_else(|it| it.to_string(), |()| "valid".into()),
+                .map_or_else(|error| error.to_string(), |()| "valid".into()),
         );
         state.verifying_key = Some((given, key));
         Ok(())

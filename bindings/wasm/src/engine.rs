@@ -40,7 +40,7 @@ unsafe extern "C" {
     fn compile(wasm: *const u8, len: usize) -> Reply;
     safe fn release(handle: u32);
     fn has_name(handle: u32, is_import: bool, name: *const u8, len: usize) -> Reply;
-    fn last_failure(to: *mut u8, room: usize) -> usize;
+    fn last_failure(to: *mut u8, capacity: usize) -> usize;
     /// Replies whether the instance exports its memory. Spaces separate the names of the imports.
     fn instantiate(
         run: *mut c_void,
@@ -187,8 +187,9 @@ impl Module for Compiled {
         let line = Arc::new(Mutex::new(None));
         if log.is_some() {
             let line = Arc::clone(&line);
-            runtime
-                .log_to(move |it| *line.lock().unwrap_or_else(PoisonError::into_inner) = Some(it));
+            runtime.log_to(move |text| {
+                *line.lock().unwrap_or_else(PoisonError::into_inner) = Some(text)
+            });
         }
         let log = log.map(|log| log as _);
         let mut run = Run { runtime, log, line, halt: None, is_bound: Default::default() };
@@ -268,7 +269,8 @@ impl Instance for Run<'_> {
     }
 
     fn read_wires(&mut self, shared: usize, values: &mut [[u8; 32]]) -> Result<bool, Halt> {
-        let (to, index) = (values.as_mut_ptr().cast::<u32>(), Export::Witness as usize);
+        let to = values.as_mut_ptr().cast::<u32>();
+        let index = Export::Witness as usize;
         // The host copies whole words.
         if !to.is_aligned() || !shared.is_multiple_of(size_of::<u32>()) {
             return Ok(false);

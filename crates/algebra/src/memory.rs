@@ -31,8 +31,8 @@ impl MemoryBound {
     #[must_use]
     #[doc(hidden)]
     pub fn or(self, other: Self) -> Self {
-        let (whole, each_thread) =
-            (self.whole.max(other.whole), self.each_thread.max(other.each_thread));
+        let whole = self.whole.max(other.whole);
+        let each_thread = self.each_thread.max(other.each_thread);
         Self { whole, each_thread }
     }
 }
@@ -41,7 +41,8 @@ impl Add for MemoryBound {
     type Output = Self;
 
     fn add(self, other: Self) -> Self {
-        let (whole, each_thread) = (self.whole + other.whole, self.each_thread + other.each_thread);
+        let whole = self.whole + other.whole;
+        let each_thread = self.each_thread + other.each_thread;
         Self { whole, each_thread }
     }
 }

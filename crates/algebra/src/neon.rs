@@ -49,8 +49,10 @@ mod tests {
 
     fn wins(vectors: [u64; ROUNDS], portable: [u64; ROUNDS]) -> bool {
         let mut times = [vectors, portable].map(IntoIterator::into_iter);
-        is_chosen(None, |it| {
-            Duration::from_micros(times[usize::from(it == Instructions::Portable)].next().unwrap())
+        is_chosen(None, |choice| {
+            Duration::from_micros(
+                times[usize::from(choice == Instructions::Portable)].next().unwrap(),
+            )
         })
     }
 

@@ -122,7 +122,7 @@ impl Instructions {
         mut attempt: impl FnMut(Self) -> Result<(), &'static str>,
     ) -> Vec<&'static str> {
         let ranked = [Self::Best, Self::Avx2, Self::Portable].into_iter().skip(self as usize);
-        let mut failed: Vec<_> = ranked.map_while(|it| attempt(it).err()).collect();
+        let mut failed: Vec<_> = ranked.map_while(|kernel| attempt(kernel).err()).collect();
         // Without AVX-512, the first two are the same.
         failed.dedup();
         failed
@@ -149,7 +149,7 @@ fn msm_is_right<F: Scalar, C: Group<F>>(instructions: Instructions) -> bool {
     // Some of these have negative digits.
     let scalars: Vec<Integer> =
         (0..POINTS as u64).map(|i| [[3, 29, 5][i as usize % 3], 0, 0, 0]).collect();
-    let multiple = scalars.iter().rfold(0, |sum, it| 3 * sum + u128::from(it[0]));
+    let multiple = scalars.iter().rfold(0, |sum, integer| 3 * sum + u128::from(integer[0]));
     // The libraries' multiplications are much code, which a browser would first have to compile.
     let addends = [Xyzz::INFINITY, Xyzz::from_affine(&points[0])];
     let bits = (0..u128::BITS).map(|bit| (multiple >> bit & 1) as usize);
@@ -165,10 +165,12 @@ fn ntt_checksum<F: Scalar>(instructions: Instructions) -> Option<u64> {
     let values: Vec<_> = values.take(ROWS).collect();
     let extended = Domain::<F>::for_rows(ROWS, instructions)?.coset_extension(&values);
     let small = Domain::<F>::for_rows(FEW_ROWS, instructions)?;
-    let factors = || [&values[..], &extended].map(|it| Wiped::of(it[..FEW_ROWS].to_vec(), F::ZERO));
+    let factors =
+        || [&values[..], &extended].map(|column| Wiped::of(column[..FEW_ROWS].to_vec(), F::ZERO));
     let others =
         [small.quotient_numerator_on_coset(factors()), small.product_derivative(factors())];
-    let results = extended.iter().map(F::words).chain(others.iter().flat_map(|it| it.to_vec()));
+    let results =
+        extended.iter().map(F::words).chain(others.iter().flat_map(|integers| integers.to_vec()));
     let mix =
         |sum: u64, word: u64| (sum ^ word).wrapping_mul(0x9e37_79b9_7f4a_7c15).rotate_left(29);
     Some(results.flatten().fold(0, mix))
@@ -182,9 +184,9 @@ mod tests {
     /// The instructions that are tried, and the names of those that fail.
     fn tried(limit: Instructions, faulty: &[(Instructions, &'static str)]) -> String {
         let mut tried = Vec::new();
-        let failed = limit.first_working(|it| {
-            tried.push(it);
-            faulty.iter().find(|(known, _)| *known == it).map_or(Ok(()), |(_, name)| Err(*name))
+        let failed = limit.first_working(|kernel| {
+            tried.push(kernel);
+            faulty.iter().find(|(known, _)| *known == kernel).map_or(Ok(()), |(_, name)| Err(*name))
         });
         format!("{tried:?} {failed:?}")
     }

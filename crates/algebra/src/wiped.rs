@@ -99,7 +99,9 @@ impl<T: Copy + Send + Sync> Wiped<T> {
     /// As [`Self::of`], wiped by all threads of the pool.
     pub fn large(values: Vec<T>, blank: T) -> Wiped<T> {
         let wipe = |values: &mut [T], blank| {
-            parallel::each(values.chunks_mut(TASK_BYTES / size_of::<T>()), |it| wipe(it, blank));
+            parallel::each(values.chunks_mut(TASK_BYTES / size_of::<T>()), |chunk| {
+                wipe(chunk, blank)
+            });
         };
         Wiped { values, blank, wipe }
     }
@@ -138,7 +140,7 @@ pub fn wipe<T: Copy>(values: &mut [T], blank: T) {
 }
 
 /// Empties a vector and overwrites its whole capacity, because it may have held more values before.
-pub(crate) fn wipe_room<T: Copy>(values: &mut Vec<T>, blank: T) {
+pub(crate) fn wipe_spare_capacity<T: Copy>(values: &mut Vec<T>, blank: T) {
     values.clear();
     values.resize(values.capacity(), blank);
     std::hint::black_box(&mut *values);
@@ -148,9 +150,9 @@ pub(crate) fn wipe_room<T: Copy>(values: &mut Vec<T>, blank: T) {
 /// Makes sure that the vector has room for `len` values. If it is too small, it is wiped and
 /// replaced. Growing it would leave a copy in freed memory that is never wiped, and might reserve
 /// twice the size.
-pub(crate) fn make_room<T: Copy>(values: &mut Vec<T>, len: usize, blank: T) {
+pub(crate) fn make_space<T: Copy>(values: &mut Vec<T>, len: usize, blank: T) {
     if values.capacity() < len {
-        wipe_room(values, blank);
+        wipe_spare_capacity(values, blank);
         *values = Vec::new();
         values.reserve_exact(len);
     }

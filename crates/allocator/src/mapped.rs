@@ -89,9 +89,10 @@ pub(super) unsafe fn wipe_and_free(pointer: *mut u8, size: usize) {
     for page in block.chunks_mut(PAGE).filter(|page| **page != ZEROS[..page.len()]) {
         page.fill(0);
     }
-    let (start, size) = (pointer.expose_provenance(), size.next_multiple_of(HUGE_PAGE));
-    let (mut spares, mut freed) =
-        (SPARES.lock().unwrap_or_else(PoisonError::into_inner), start..start + size);
+    let start = pointer.expose_provenance();
+    let size = size.next_multiple_of(HUGE_PAGE);
+    let mut spares = SPARES.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut freed = start..start + size;
     for spare in spares.iter_mut().filter(|spare| spare.start < spare.end) {
         if spare.end == freed.start {
             freed.start = std::mem::take(spare).start;
@@ -107,15 +108,17 @@ pub(super) unsafe fn wipe_and_free(pointer: *mut u8, size: usize) {
 }
 
 fn map(size: usize) -> *mut u8 {
-    let (room, access) = (size + HUGE_PAGE, ProtFlags::READ | ProtFlags::WRITE);
+    let capacity = size + HUGE_PAGE;
+    let access = ProtFlags::READ | ProtFlags::WRITE;
     // SAFETY: the system chooses addresses that nothing uses.
-    let Ok(first) = (unsafe { mm::mmap_anonymous(null_mut(), room, access, MapFlags::PRIVATE) })
+    let Ok(first) =
+        (unsafe { mm::mmap_anonymous(null_mut(), capacity, access, MapFlags::PRIVATE) })
     else {
         return null_mut();
     };
     let first = first.expose_provenance();
     let start = first.next_multiple_of(HUGE_PAGE);
-    for outside in [first..start, start + size..first + room] {
+    for outside in [first..start, start + size..first + capacity] {
         // SAFETY: this was just mapped, and is not part of the block.
         unsafe { unmap(outside) };
     }

@@ -17,7 +17,7 @@ pub fn first_unsatisfied<F: PrimeField, C: Circuit<F> + Clone>(
 ) -> Result<Option<String>, SynthesisError> {
     let mut quick = Checking::new(None);
     circuit.clone().synthesize(&mut quick)?;
-    quick.failed.map(|place| name_of(circuit, place)).transpose()
+    quick.failed.map(|index| name_of(circuit, index)).transpose()
 }
 
 /// The name of a constraint, with its namespaces. `place` is the constraint's number, counted from
@@ -29,11 +29,11 @@ pub fn first_unsatisfied<F: PrimeField, C: Circuit<F> + Clone>(
 /// Fails if the circuit has no witness.
 pub(crate) fn name_of<F: PrimeField, C: Circuit<F> + Clone>(
     circuit: &C,
-    place: usize,
+    index: usize,
 ) -> Result<String, SynthesisError> {
-    let mut naming = Checking::new(Some(place));
+    let mut naming = Checking::new(Some(index));
     circuit.clone().synthesize(&mut naming)?;
-    Ok(naming.name.take().unwrap_or_else(|| format!("constraint {place}")))
+    Ok(naming.name.take().unwrap_or_else(|| format!("constraint {index}")))
 }
 
 /// Evaluates each constraint when it is added.
@@ -115,9 +115,9 @@ impl<F: PrimeField> ConstraintSystem<F> for Checking<F> {
         LB: FnOnce(LinearCombination<F>) -> LinearCombination<F>,
         LC: FnOnce(LinearCombination<F>) -> LinearCombination<F>,
     {
-        let place = self.constraints;
+        let index = self.constraints;
         self.constraints += 1;
-        if self.wanted == Some(place) {
+        if self.wanted == Some(index) {
             let mut name = self.namespaces.join("/");
             if !name.is_empty() {
                 name.push('/');
@@ -132,7 +132,7 @@ impl<F: PrimeField> ConstraintSystem<F> for Checking<F> {
                 c(LinearCombination::zero()),
             ];
             if self.eval(&a) * self.eval(&b) != self.eval(&c) {
-                self.failed = Some(place);
+                self.failed = Some(index);
             }
         }
     }

@@ -142,17 +142,20 @@ pub(crate) fn lay_out(
     parameters: &Parameters<Bls12>,
     instructions: Instructions,
 ) -> Result<ProvingKey<Bls12_381, BellmanReduction>, PrepareError> {
-    let (inputs, rows) = (matrices.inputs(), matrices.constraints() + matrices.inputs());
+    let inputs = matrices.inputs();
+    let rows = matrices.constraints() + matrices.inputs();
     let domain = Domain::for_rows(rows, instructions).ok_or(PrepareError::TooLarge)?;
     // Every input has a point in A, because of the row that Groth16 appends for it.
-    let (in_a, in_b) = (matrices.occurring(0, inputs), matrices.occurring(1, 0));
+    let in_a = matrices.occurring(0, inputs);
+    let in_b = matrices.occurring(1, 0);
     check_lengths(&matrices, &domain, [inputs + in_a.len(), in_b.len()], parameters)?;
     let vk = &parameters.vk;
     let deltas = [("delta_g1", vk.delta_g1.is_identity()), ("delta_g2", vk.delta_g2.is_identity())];
     if let Some((point, _)) = deltas.into_iter().find(|(_, identity)| bool::from(*identity)) {
         return Err(PrepareError::Identity { point });
     }
-    let (l, h) = (&parameters.l, &parameters.h);
+    let l = &parameters.l;
+    let h = &parameters.h;
     let of_c = |i: usize| G1::coordinates(l.get(i).unwrap_or_else(|| &h[i - l.len()]));
     let a = Bases::new(&parameters.a, instructions);
     let b = Bases::new(&parameters.b_g2, instructions);

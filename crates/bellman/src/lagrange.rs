@@ -14,8 +14,8 @@ pub(crate) fn powers(first: Scalar, ratio: Scalar, len: usize) -> Wiped {
     let mut values = Wiped::zeros(len);
     parallel::each(values.chunks_mut(CHUNK).enumerate(), |(chunk, values)| {
         let mut value = first * ratio.pow_vartime([(chunk * CHUNK) as u64]);
-        for place in values {
-            *place = value;
+        for index in values {
+            *index = value;
             value *= ratio;
         }
     });

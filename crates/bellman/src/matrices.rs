@@ -91,8 +91,8 @@ impl Matrices {
         let mut occurs = vec![false; variables + self.combinations.ends.len()];
         self.rows.iter().for_each(|row| occurs[row[matrix] as usize] = true);
         let (occurs, combined) = occurs.split_at_mut(variables);
-        for place in (0..combined.len()).filter(|place| combined[*place]) {
-            let terms = self.combinations.terms_of(place);
+        for index in (0..combined.len()).filter(|index| combined[*index]) {
+            let terms = self.combinations.terms_of(index);
             terms.iter().for_each(|term| occurs[term.variable as usize] = true);
         }
         (first as u32..variables as u32).filter(|variable| occurs[*variable as usize]).collect()
@@ -109,12 +109,12 @@ impl Matrices {
         for (row, weight) in self.rows.iter().zip(weights) {
             match (row[matrix] as usize).checked_sub(sums.len()) {
                 None => sums[row[matrix] as usize] += weight,
-                Some(place) => combined[place] += weight,
+                Some(index) => combined[index] += weight,
             }
         }
         let used = combined.iter().enumerate().filter(|(_, weight)| !bool::from(weight.is_zero()));
-        for (place, weight) in used {
-            for Term { variable, coefficient } in self.combinations.terms_of(place) {
+        for (index, weight) in used {
+            for Term { variable, coefficient } in self.combinations.terms_of(index) {
                 sums[*variable as usize] += weight * self.coefficients[*coefficient as usize];
             }
         }
@@ -144,7 +144,7 @@ impl Matrices {
             let number = number as usize;
             number
                 .checked_sub(assignment.len())
-                .map_or_else(|| assignment[number], |place| combined[place])
+                .map_or_else(|| assignment[number], |index| combined[index])
         };
         let constraints = self.constraints();
         let mut products = Evaluations {
@@ -171,13 +171,13 @@ impl Matrices {
     /// Computes the values of all combinations.
     fn combine(&self, assignment: &[Scalar]) -> Wiped {
         let mut values = Wiped::zeros(self.combinations.ends.len());
-        values.par_iter_mut().enumerate().with_min_len(TASK_LEN).for_each(|(place, value)| {
-            for term in self.combinations.terms_of(place) {
+        values.par_iter_mut().enumerate().with_min_len(TASK_LEN).for_each(|(index, value)| {
+            for term in self.combinations.terms_of(index) {
                 let variable = assignment[term.variable as usize];
                 match term.coefficient {
                     ONE => *value += variable,
                     MINUS_ONE => *value -= variable,
-                    place => *value += variable * self.coefficients[place as usize],
+                    index => *value += variable * self.coefficients[index as usize],
                 }
             }
         });
@@ -186,14 +186,14 @@ impl Matrices {
 }
 
 impl Combinations {
-    fn range(&self, place: usize) -> Range<usize> {
-        let start = place.checked_sub(1).map_or(0, |before| self.ends[before]);
-        start as usize..self.ends[place] as usize
+    fn range(&self, index: usize) -> Range<usize> {
+        let start = index.checked_sub(1).map_or(0, |before| self.ends[before]);
+        start as usize..self.ends[index] as usize
     }
 
     /// The terms of the combination at `place`.
-    fn terms_of(&self, place: usize) -> &[Term] {
-        &self.terms[self.range(place)]
+    fn terms_of(&self, index: usize) -> &[Term] {
+        &self.terms[self.range(index)]
     }
 }
 
@@ -214,7 +214,7 @@ struct Recorder {
     /// Numbers of combinations, by the hash of their terms.
     known: HashMap<u64, u32>,
     coefficients: Vec<Scalar>,
-    places: HashMap<[u64; 4], u32>,
+    indices: HashMap<[u64; 4], u32>,
     inputs: usize,
     private: usize,
     /// Whether a number was too large to be stored.
@@ -229,24 +229,24 @@ impl Recorder {
             combinations: Combinations::default(),
             known: HashMap::new(),
             coefficients: Vec::new(),
-            places: HashMap::new(),
+            indices: HashMap::new(),
             // The constant 1.
             inputs: 1,
             private: 0,
             overflow: false,
         };
-        let places = [recorder.coefficient(Scalar::ONE), recorder.coefficient(-Scalar::ONE)];
-        assert_eq!(places, [ONE, MINUS_ONE]);
+        let indices = [recorder.coefficient(Scalar::ONE), recorder.coefficient(-Scalar::ONE)];
+        assert_eq!(indices, [ONE, MINUS_ONE]);
         recorder
     }
 
     fn coefficient(&mut self, coefficient: Scalar) -> u32 {
         let next = self.coefficients.len();
-        let place = *self.places.entry(blst_fr::from(coefficient).l).or_insert(next as u32);
-        if place as usize == next {
+        let index = *self.indices.entry(blst_fr::from(coefficient).l).or_insert(next as u32);
+        if index as usize == next {
             self.coefficients.push(coefficient);
         }
-        place
+        index
     }
 
     fn row(&mut self, combination: &LinearCombination<Scalar>) -> Row {
@@ -273,12 +273,12 @@ impl Recorder {
         let mut hasher = DefaultHasher::new();
         terms.hash(&mut hasher);
         let next = self.combinations.ends.len() as u32;
-        let place = *self.known.entry(hasher.finish()).or_insert(next);
+        let position = *self.known.entry(hasher.finish()).or_insert(next);
         // If two different combinations have the same hash, the second is stored each time it
         // occurs. It is then also computed each time.
-        if place != next && self.combinations.terms_of(place as usize) == terms {
+        if position != next && self.combinations.terms_of(position as usize) == terms {
             self.combinations.terms.truncate(start);
-            return Row::Combination(place);
+            return Row::Combination(position);
         }
         self.overflow |= u32::try_from(self.combinations.terms.len()).is_err();
         self.combinations.ends.push(self.combinations.terms.len() as u32);
@@ -300,7 +300,7 @@ impl Recorder {
         }
         let numbers = |row: Row| match row {
             Row::Variable(variable) => number(variable),
-            Row::Combination(place) => variables as u32 + place,
+            Row::Combination(index) => variables as u32 + index,
         };
         let rows = rows.iter().map(|row| row.map(numbers)).collect();
         Some(Matrices { rows, combinations, coefficients, inputs, private })

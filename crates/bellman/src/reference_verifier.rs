@@ -80,7 +80,8 @@ impl<E: MultiMillerLoop> ReferenceVerifier<E> {
     /// # Errors
     /// As [`Verifier::verify`](crate::Verifier::verify).
     pub fn verify(&self, proof: &ProofBytes, public_inputs: &[E::Fr]) -> Result<bool, VerifyError> {
-        let (expected, got) = (self.public_inputs, public_inputs.len());
+        let expected = self.public_inputs;
+        let got = public_inputs.len();
         if expected != got {
             return Err(VerifyError::InputCount { expected, got });
         }

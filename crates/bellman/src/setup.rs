@@ -138,7 +138,8 @@ impl KeyScalars {
         }
         let invert =
             |value: Scalar| Option::from(value.invert()).ok_or(SynthesisError::UnexpectedIdentity);
-        let (gamma_inverse, delta_inverse): (Scalar, Scalar) = (invert(gamma)?, invert(delta)?);
+        let gamma_inverse: Scalar = invert(gamma)?;
+        let delta_inverse: Scalar = invert(delta)?;
         let len = 1usize << bits;
         let vanishing = tau.pow_vartime([len as u64]) - Scalar::ONE;
         let h = powers(vanishing * delta_inverse, tau, len - 1);
@@ -151,7 +152,8 @@ impl KeyScalars {
             variables.for_each(|i| combined.push((a[i] * beta + b[i] * alpha + c[i]) * factor));
             combined
         };
-        let (ic, l) = (combine(0..inputs, gamma_inverse), combine(inputs..a.len(), delta_inverse));
+        let ic = combine(0..inputs, gamma_inverse);
+        let l = combine(inputs..a.len(), delta_inverse);
         let present = |values: &[Scalar]| {
             let mut found = Wiped::with_capacity(Scalar::ZERO, values.len());
             let nonzero = values.iter().filter(|value| !bool::from(value.is_zero()));

@@ -79,7 +79,8 @@ impl Verifier {
         proof: &ProofBytes,
         public_inputs: &[Scalar],
     ) -> Result<Claim, VerifyError> {
-        let (expected, got) = (self.public_inputs(), public_inputs.len());
+        let expected = self.public_inputs();
+        let got = public_inputs.len();
         if expected != got {
             return Err(VerifyError::InputCount { expected, got });
         }
@@ -117,8 +118,9 @@ impl Verifier {
             proofs.iter().map(read).collect()
         };
         let mut readable = Vec::new();
-        let decoded: Vec<_> = claims.into_iter().map(|it| it.map(|it| readable.push(it))).collect();
+        let decoded: Vec<_> =
+            claims.into_iter().map(|read| read.map(|claim| readable.push(claim))).collect();
         let mut verdicts = self.0.verify_batch(&readable, rng).into_iter();
-        decoded.into_iter().map(|it| it.map(|()| verdicts.next() == Some(true))).collect()
+        decoded.into_iter().map(|read| read.map(|()| verdicts.next() == Some(true))).collect()
     }
 }

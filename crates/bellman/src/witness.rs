@@ -87,7 +87,8 @@ impl Assignment {
 pub fn values_of(circuit: impl Circuit<Scalar> + Clone) -> Result<Wiped, SynthesisError> {
     let (counted, synthesised) = Assignment::synthesise(circuit.clone(), 0, 0);
     synthesised?;
-    let (inputs, private) = (counted.assigned_inputs, counted.assigned_private);
+    let inputs = counted.assigned_inputs;
+    let private = counted.assigned_private;
     let (assignment, synthesised) = Assignment::synthesise(circuit, inputs, private);
     synthesised.map(|()| assignment.values)
 }
@@ -103,8 +104,8 @@ impl ConstraintSystem<Scalar> for Assignment {
     {
         let index = self.assigned_private;
         let value = value()?;
-        if let Some(place) = self.values.get_mut(self.inputs + index) {
-            *place = value;
+        if let Some(position) = self.values.get_mut(self.inputs + index) {
+            *position = value;
         }
         self.assigned_private += 1;
         Ok(Variable::new_unchecked(Index::Aux(index)))
@@ -118,8 +119,8 @@ impl ConstraintSystem<Scalar> for Assignment {
     {
         let index = self.assigned_inputs;
         let value = value()?;
-        if let Some(place) = self.values[..self.inputs].get_mut(index) {
-            *place = value;
+        if let Some(position) = self.values[..self.inputs].get_mut(index) {
+            *position = value;
         }
         self.assigned_inputs += 1;
         Ok(Variable::new_unchecked(Index::Input(index)))

@@ -206,7 +206,8 @@ impl BuiltIn {
                 values_of(Membership::with_witness([scope, message, secret], index, path)?)
             }
             Self::Range => {
-                let (min, max) = (small("min", next())?, small("max", next())?);
+                let min = small("min", next())?;
+                let max = small("max", next())?;
                 let message = scalar(next());
                 let value = small("value", next())?;
                 if !(min..=max).contains(&value) {
@@ -300,7 +301,8 @@ impl BuiltIn {
         }
         path.resize(membership::DEPTH, "0".to_owned());
         let raw = |text: String| RawValue::from_string(text).map_err(|_| BuiltInError::Path);
-        let (path, depth) = (raw(format!("[{}]", path.join(",")))?, raw(depth.to_string())?);
+        let path = raw(format!("[{}]", path.join(",")))?;
+        let depth = raw(depth.to_string())?;
         let index = index.map(|index| raw(index.to_string())).transpose()?;
         given.extend([("path", &*path), ("depth", &*depth)]);
         given.extend(index.as_deref().map(|index| ("index", index)));
@@ -319,7 +321,8 @@ impl BuiltIn {
         schema.inputs.truncate(3);
         if members.is_none() {
             // The error must name it.
-            let (name, dimensions) = ("members".to_owned(), vec![1]);
+            let name = "members".to_owned();
+            let dimensions = vec![1];
             schema.inputs.push(Signal { name, dimensions, public: false });
         }
         let others = serde_json::to_string(&given).map_err(|_| BuiltInError::Members)?;
@@ -365,16 +368,16 @@ fn symbols(signals: impl Iterator<Item = String>, wires: &[String]) -> Vec<u8> {
     let mut label = 0;
     let mut add = |wire: Option<usize>, name: &str| {
         label += 1;
-        let wire = wire.map_or_else(|| "-1".to_owned(), |place| (place + 1).to_string());
+        let wire = wire.map_or_else(|| "-1".to_owned(), |index| (index + 1).to_string());
         text.push_str(&format!("{label},{wire},0,main.{name}\n"));
     };
     for signal in signals {
         let wire = wires.iter().position(|name| *name == signal);
-        wire.into_iter().for_each(|place| named[place] = true);
+        wire.into_iter().for_each(|index| named[index] = true);
         add(wire, &signal);
     }
-    let others = wires.iter().enumerate().filter(|(place, _)| !named[*place]);
-    others.for_each(|(place, name)| add(Some(place), name));
+    let others = wires.iter().enumerate().filter(|(index, _)| !named[*index]);
+    others.for_each(|(index, name)| add(Some(index), name));
     text.into_bytes()
 }
 

@@ -112,8 +112,8 @@ impl FromStr for Bytes32 {
             return Err(HexError::TooLong { digits: digits.len() });
         }
         let mut bytes = [0u8; 32];
-        for (place, digit) in digits.bytes().rev().enumerate() {
-            bytes[31 - place / 2] |= hex_value(digit) << (4 * (place % 2));
+        for (own_index, digit) in digits.bytes().rev().enumerate() {
+            bytes[31 - own_index / 2] |= hex_value(digit) << (4 * (own_index % 2));
         }
         Ok(Bytes32(bytes))
     }

@@ -96,7 +96,7 @@ impl CircuitSpec {
             [const { OnceLock::new() }; CIRCUITS.len()];
         let measure = || Shape::of(MerklePoseidon::<blstrs::Scalar>::blank(self.depth as usize));
         match CIRCUITS.iter().position(|circuit| circuit == self) {
-            Some(place) => *SHAPES[place].get_or_init(measure),
+            Some(index) => *SHAPES[index].get_or_init(measure),
             None => measure(),
         }
     }

@@ -87,10 +87,13 @@ impl Recorded {
         };
         let mut matrices = std::array::from_fn::<_, 3, _>(|_| Matrix::default());
         for row in &rows {
-            matrices.iter_mut().zip(row).for_each(|(it, terms)| it.push(terms.iter().map(term)));
+            matrices
+                .iter_mut()
+                .zip(row)
+                .for_each(|(matrix, terms)| matrix.push(terms.iter().map(term)));
         }
         let mut values = vec![[0; 32]; coefficients.len()];
-        coefficients.into_iter().for_each(|(value, place)| values[place as usize] = value);
+        coefficients.into_iter().for_each(|(value, position)| values[position as usize] = value);
         let r1cs = R1cs {
             curve: Curve::Bls12_381,
             wires: first_private + private.len() as u32,
@@ -122,8 +125,8 @@ impl Recorder {
         let terms = lc.as_ref().iter().filter(|(_, factor)| !factor.is_zero_vartime());
         let terms = terms.map(|(variable, factor)| {
             let next = self.coefficients.len() as u32;
-            let place = *self.coefficients.entry(factor.to_repr()).or_insert(next);
-            (variable.get_unchecked(), place)
+            let index = *self.coefficients.entry(factor.to_repr()).or_insert(next);
+            (variable.get_unchecked(), index)
         });
         terms.collect()
     }

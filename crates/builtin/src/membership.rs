@@ -62,14 +62,15 @@ impl<F: ProofField> Membership<F> {
 
 impl<F: ProofField> Circuit<F> for Membership<F> {
     fn synthesize<CS: ConstraintSystem<F>>(self, cs: &mut CS) -> Result<(), SynthesisError> {
-        let value = |place: usize| self.values.as_ref().map(|values| values[place]);
+        let value = |index: usize| self.values.as_ref().map(|values| values[index]);
         let root = public(cs, "root", value(0))?;
         let nullifier = public(cs, "nullifier", value(1))?;
         let scope = public(cs, "scope", value(2))?;
         public(cs, "message", value(3))?;
         let (variable, secret) = alloc(cs, "secret", value(4))?;
         let secret = Num::variable(variable, secret);
-        let (zero, one) = (Num::constant(F::ZERO), Num::constant(F::ONE));
+        let zero = Num::constant(F::ZERO);
+        let one = Num::constant(F::ONE);
 
         let hash = gadget::hash_pair(
             &mut cs.namespace(|| "nullifier hash"),

@@ -170,15 +170,15 @@ impl MerkleTree {
     /// Fails if the index is not below the number of leaves.
     pub fn path(&self, index: u64) -> Result<Vec<Bytes32>, MerkleError> {
         let out_of_range = MerkleError::IndexOutOfRange { index, leaves: self.leaves() };
-        let mut place = usize::try_from(index).map_err(|_| out_of_range)?;
-        if place >= self.leaves() {
+        let mut position = usize::try_from(index).map_err(|_| out_of_range)?;
+        if position >= self.leaves() {
             return Err(out_of_range);
         }
         let mut path = Vec::with_capacity(self.depth());
         for (height, level) in self.levels[..self.depth()].iter().enumerate() {
-            let sibling = level.get(place ^ 1).unwrap_or(&absent()[height]);
+            let sibling = level.get(position ^ 1).unwrap_or(&absent()[height]);
             path.push(Bytes32::from_scalar(sibling));
-            place >>= 1;
+            position >>= 1;
         }
         Ok(path)
     }

@@ -231,9 +231,9 @@ pub(super) fn number<F: ProofField, CS: ConstraintSystem<F>>(
     let one = Num::constant(F::ONE);
     let mut terms = Vec::with_capacity(bits);
     let mut weight = F::ONE;
-    for place in 0..bits {
-        let cs = &mut cs.namespace(|| format!("bit {place}"));
-        let bit_value = value.map(|v| if v >> place & 1 == 1 { F::ONE } else { F::ZERO });
+    for index in 0..bits {
+        let cs = &mut cs.namespace(|| format!("bit {index}"));
+        let bit_value = value.map(|v| if v >> index & 1 == 1 { F::ONE } else { F::ZERO });
         let bit = alloc(cs, "value", bit_value)?;
         bit_under(cs, "is a bit", bit, &one);
         terms.push((bit.0, weight));

@@ -56,7 +56,7 @@ impl MerkleWitness {
         index: u64,
     ) -> Result<(MerkleWitness, Bytes32), MerkleError> {
         let path = tree.path(index)?;
-        let leaf = usize::try_from(index).ok().and_then(|place| leaves.get(place)).copied();
+        let leaf = usize::try_from(index).ok().and_then(|position| leaves.get(position)).copied();
         let leaf = leaf.ok_or(MerkleError::IndexOutOfRange { index, leaves: leaves.len() })?;
         Ok((MerkleWitness { leaf, index, path }, tree.root()))
     }

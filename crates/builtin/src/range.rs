@@ -46,8 +46,8 @@ impl<F: ProofField> Range<F> {
 impl<F: ProofField> Circuit<F> for Range<F> {
     fn synthesize<CS: ConstraintSystem<F>>(self, cs: &mut CS) -> Result<(), SynthesisError> {
         let numbers = self.numbers.as_deref();
-        let small = |place: usize| numbers.map(|numbers| F::from(numbers[place]));
-        let secret = |place: usize| self.values.as_ref().map(|values| values[place]);
+        let small = |index: usize| numbers.map(|numbers| F::from(numbers[index]));
+        let secret = |index: usize| self.values.as_ref().map(|values| values[index]);
         let commitment = public(cs, "commitment", secret(0))?;
         let min = public(cs, "min", small(0))?;
         let max = public(cs, "max", small(1))?;

@@ -113,12 +113,12 @@ pub enum SetupError {
     #[error("the .ptau file {0}")]
     PowersFile(FormatError),
     /// A point of the powers of tau is not in its group, or at infinity.
-    #[error("point number {place} of section {section} of the .ptau file {defect}")]
+    #[error("point number {index} of section {section} of the .ptau file {defect}")]
     PowersPoint {
         /// The section of the file.
         section: u32,
         /// The place in the section, from 0 on.
-        place: usize,
+        index: usize,
         /// What is wrong with the point.
         defect: &'static str,
     },

@@ -91,10 +91,10 @@ impl Reader<'_> {
     ) -> Result<(), StepError> {
         let mut buffer = vec![0; len.min(1 << 18) as usize];
         while len > 0 {
-            let piece = &mut buffer[..len.min(1 << 18) as usize];
-            self.fill(piece)?;
-            take(piece)?;
-            len -= piece.len() as u64;
+            let chunk = &mut buffer[..len.min(1 << 18) as usize];
+            self.fill(chunk)?;
+            take(chunk)?;
+            len -= chunk.len() as u64;
         }
         Ok(())
     }

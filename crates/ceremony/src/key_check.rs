@@ -108,7 +108,8 @@ impl<'a> KeyCheck<'a> {
         secrecy: Secrecy,
     ) -> Result<Claimed<E>, SetupError> {
         let claimed = claimed::<E>(&mut self.file, ptau, secrecy)?;
-        let (of_lists, key) = (points_to_check(&mut self.file)?, self.file.header());
+        let of_lists = points_to_check(&mut self.file)?;
+        let key = self.file.header();
         let of_key = of_lists + verify::points_to_check(key);
         self.watch.progress.expect(of_key + Powers::<E>::points_to_check(key.domain as usize));
         Ok(claimed)
@@ -261,7 +262,7 @@ impl<'a> KeyCheck<'a> {
 /// The points that the check of a key's lists counts as progress.
 fn points_to_check(file: &mut KeyFile<'_>) -> Result<usize, LoadError> {
     let preparation = file.preparation()?;
-    let of_prepared = |it| prepared::check::points_to_check(file.header(), it);
+    let of_prepared = |preparation| prepared::check::points_to_check(file.header(), preparation);
     Ok(check::points_to_check(file.header()) + preparation.map_or(0, of_prepared))
 }
 

@@ -215,7 +215,8 @@ impl<'a> Step<'a> {
         test_keys: TestKeys,
         new: &mut dyn Output,
     ) -> Result<[u8; 64], StepError> {
-        let (curve, source) = (r1cs.header().curve, &mut Source::File(r1cs));
+        let curve = r1cs.header().curve;
+        let source = &mut Source::File(r1cs);
         on_curve!(self, curve, phase2::new_key::write(source, &mut powers, test_keys, new))
     }
 

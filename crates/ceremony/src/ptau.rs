@@ -90,7 +90,8 @@ impl<E: Engine> Powers<E> {
     ) -> Result<Self, SetupError> {
         let tau2 = points::<E::Group2>(file, List::Tau2, 0..2, PointChecks::Full)?;
         let beta2 = points::<E::Group2>(file, List::Beta2, 0..1, PointChecks::Full)?[0];
-        let (one1, one2) = (E::G1Affine::generator(), E::G2Affine::generator());
+        let one1 = E::G1Affine::generator();
+        let one2 = E::G2Affine::generator();
         let mut in_g1 = |list, count| points::<E::Group1>(file, list, 0..count, PointChecks::Full);
         let tau = in_g1(List::Tau1, domain.min(2))?;
         let [alpha1, beta1] = [in_g1(List::Alpha1, 1)?[0], in_g1(List::Beta1, 1)?[0]];
@@ -143,7 +144,8 @@ impl<E: Engine> Powers<E> {
         x: E::ScalarField,
         watch: Watch<'_>,
     ) -> Result<[(PairingOutput<E>, Spare); 3], SetupError> {
-        let (n, one) = (self.domain, E::ScalarField::ONE);
+        let n = self.domain;
+        let one = E::ScalarField::ONE;
         let power = |exponent: usize| x.pow([exponent as u64]);
         let mut low = [E::G1::ZERO; 3];
         for (low, (list, _)) in low.iter_mut().zip(PAIRS) {
@@ -167,7 +169,7 @@ impl<E: Engine> Powers<E> {
             }
         }
         let mut last =
-            |place| point::<E::Group1>(file, List::Tau1, place).map(|it| it * power(n - 1));
+            |index| point::<E::Group1>(file, List::Tau1, index).map(|point| point * power(n - 1));
         let one2 = E::G2Affine::generator();
         let without_top = pairing::<E>(high - low[0], one2);
         Ok([
@@ -197,12 +199,12 @@ impl<E: Engine> Powers<E> {
         &self,
         file: &mut PowersFile<'_>,
         list: List,
-        places: Range<usize>,
+        indices: Range<usize>,
         factors: impl Iterator<Item = E::ScalarField>,
         watch: Watch<'_>,
     ) -> Result<E::G1, SetupError> {
         let factors = &mut factors.map(integer);
-        weighted::<E::Group1>(file, list, places, PointChecks::Full, factors, |first, points| {
+        weighted::<E::Group1>(file, list, indices, PointChecks::Full, factors, |first, points| {
             if list == List::Tau1 {
                 self.check_unknown(first, points)?;
             }
@@ -216,13 +218,13 @@ impl<E: Engine> Powers<E> {
 pub(crate) fn weighted<C: ArkBridge>(
     file: &mut PowersFile<'_>,
     list: List,
-    places: Range<usize>,
+    indices: Range<usize>,
     checks: PointChecks,
     mut factors: &mut dyn Iterator<Item = Integer>,
     mut further: impl FnMut(usize, &[C::Point]) -> Result<(), SetupError>,
 ) -> Result<SumOf<C>, SetupError> {
     let mut total = SumOf::<C>::ZERO;
-    for_chunks_of::<C, SetupError>(WEIGHTED_LEN, file, list, places, checks, |first, points| {
+    for_chunks_of::<C, SetupError>(WEIGHTED_LEN, file, list, indices, checks, |first, points| {
         total += msm::<C>(points, &mut factors);
         further(first, points)
     })?;
@@ -239,7 +241,7 @@ pub(crate) type SumOf<C> = <<C as ArkBridge>::Point as AffineRepr>::Group;
 pub(crate) fn on_domain<F: PrimeField>(x: F, n: usize) -> impl Iterator<Item = F> {
     // At ω^j, the sum is (x^n − 1) / (xω^j − 1).
     let above = x.pow([n as u64]) - F::ONE;
-    quotients(geometric(x, root_of_unity(n.ilog2())).map(move |it| (above, it - F::ONE)))
+    quotients(geometric(x, root_of_unity(n.ilog2())).map(move |term| (above, term - F::ONE)))
 }
 
 /// The root of unity of order 2^log that snarkjs uses.
@@ -250,8 +252,9 @@ pub(crate) fn root_of_unity<F: PrimeField>(log: u32) -> F {
 /// The values of h·(X^n − 1) at the odd 2n-th roots of unity, for the h of [`Powers::check`].
 pub(crate) fn on_odd_roots<F: PrimeField>(x: F, n: usize) -> impl Iterator<Item = F> {
     // At such a root z, z^n is −1. So h is −(x^n + 1) / (xz − 1), and X^n − 1 is −2.
-    let (psi, above) = (psi::<F>(n.ilog2()), (x.pow([n as u64]) + F::ONE).double());
-    quotients(geometric(x * psi, psi.square()).map(move |it| (above, it - F::ONE)))
+    let psi = psi::<F>(n.ilog2());
+    let above = (x.pow([n as u64]) + F::ONE).double();
+    quotients(geometric(x * psi, psi.square()).map(move |term| (above, term - F::ONE)))
 }
 
 /// As [`on_odd_roots`], for an h without its last coefficient. List H then has the same sum with
@@ -278,20 +281,20 @@ fn quotients<F: Field>(mut pairs: impl Iterator<Item = (F, F)>) -> impl Iterator
 pub(crate) fn point<C: ArkBridge>(
     file: &mut PowersFile<'_>,
     list: List,
-    place: usize,
+    index: usize,
 ) -> Result<C::Point, SetupError> {
-    Ok(points::<C>(file, list, place..place + 1, PointChecks::AlreadyDone)?[0])
+    Ok(points::<C>(file, list, index..index + 1, PointChecks::AlreadyDone)?[0])
 }
 
 /// Reads a part of a list with [`points`]. `take` gets each chunk, and its first place.
 pub(crate) fn for_chunks<C: ArkBridge, X: From<SetupError>>(
     file: &mut PowersFile<'_>,
     list: List,
-    places: Range<usize>,
+    indices: Range<usize>,
     checks: impl Into<Required> + Copy,
     take: impl FnMut(usize, &mut [C::Point]) -> Result<(), X>,
 ) -> Result<(), X> {
-    for_chunks_of::<C, X>(chunk_len(), file, list, places, checks, take)
+    for_chunks_of::<C, X>(chunk_len(), file, list, indices, checks, take)
 }
 
 /// As [`for_chunks`], with chunks of `len` points in G1, and half as many in G2.
@@ -299,14 +302,14 @@ pub(crate) fn for_chunks_of<C: ArkBridge, X: From<SetupError>>(
     len: usize,
     file: &mut PowersFile<'_>,
     list: List,
-    places: Range<usize>,
+    indices: Range<usize>,
     checks: impl Into<Required> + Copy,
     mut take: impl FnMut(usize, &mut [C::Point]) -> Result<(), X>,
 ) -> Result<(), X> {
     // In tests, small files have several chunks.
     let chunk = if cfg!(test) { 7 } else { len >> u32::from(list.is_in_g2()) };
-    places.clone().step_by(chunk).try_for_each(|first| {
-        take(first, &mut points::<C>(file, list, first..places.end.min(first + chunk), checks)?)
+    indices.clone().step_by(chunk).try_for_each(|first| {
+        take(first, &mut points::<C>(file, list, first..indices.end.min(first + chunk), checks)?)
     })
 }
 
@@ -314,23 +317,23 @@ pub(crate) fn for_chunks_of<C: ArkBridge, X: From<SetupError>>(
 pub(crate) fn points<C: ArkBridge>(
     file: &mut PowersFile<'_>,
     list: List,
-    places: Range<usize>,
+    indices: Range<usize>,
     required: impl Into<Required>,
 ) -> Result<Vec<C::Point>, SetupError> {
-    let refused = |place: usize, defect| SetupError::PowersPoint {
+    let refused = |index: usize, defect| SetupError::PowersPoint {
         section: list as u32,
-        place: places.start + place,
+        index: indices.start + index,
         defect,
     };
-    let mut section = file.list_from(list, places.start as u64).map_err(SetupError::PowersFile)?;
-    let points = read_chunk::<C>(&mut section, places.len(), required.into());
+    let mut section = file.list_from(list, indices.start as u64).map_err(SetupError::PowersFile)?;
+    let points = read_chunk::<C>(&mut section, indices.len(), required.into());
     let points = points.map_err(|error| match error {
         PointError::File(error) => SetupError::PowersFile(error),
-        PointError::Point { place, defect } => refused(place, defect),
+        PointError::Point { index, defect } => refused(index, defect),
     })?;
     match points.iter().position(AffineRepr::is_zero) {
-        Some(place) if List::CONTRIBUTED.contains(&list) => {
-            Err(refused(place, "is the point at infinity"))
+        Some(index) if List::CONTRIBUTED.contains(&list) => {
+            Err(refused(index, "is the point at infinity"))
         }
         _ => Ok(points),
     }

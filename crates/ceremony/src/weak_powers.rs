@@ -50,8 +50,8 @@ pub(crate) fn check_powers_record<E: Engine>(
         let [base, product] = factor(first, 0).ratio.map(in_group);
         Some(same_ratio::<E>([base?, product?], [E::G2Affine::generator(), in_group(&first.tau2)?]))
     };
-    for (place, secret) in secrets.into_iter().enumerate() {
-        let factors: Vec<_> = records.iter().map(|record| factor(record, place)).collect();
+    for (index, secret) in secrets.into_iter().enumerate() {
+        let factors: Vec<_> = records.iter().map(|record| factor(record, index)).collect();
         match history::<E::Group1>(secret, &factors, began_with_one, |_| false) {
             Some(History::Secret) => {}
             Some(History::Public) if records.iter().all(|record| record.is_beacon) => {

@@ -133,7 +133,7 @@ impl<R: Read + Seek> ArkworksKey<R> {
             block.sort_by_key(|term| term.row);
             block.drain(..).try_for_each(&mut take)?;
         }
-        let one = std::array::from_fn(|place| u8::from(place == 0));
+        let one = std::array::from_fn(|index| u8::from(index == 0));
         (0..=self.header.public_signals).try_for_each(|wire| {
             take(ArkworksTerm { matrix: 0, row: self.constraints + wire, wire, coefficient: one })
         })

@@ -27,7 +27,10 @@ pub(crate) fn read_parameters(mut bytes: &[u8]) -> Option<(Option<String>, Optio
         let length = usize::from(*bytes.split_off_first()?);
         bytes.split_off(..length)
     }
-    let (mut last, mut name, mut iterations_log, mut value) = (0, None, None, None);
+    let mut last = 0;
+    let mut name = None;
+    let mut iterations_log = None;
+    let mut value = None;
     while let Some(number) = bytes.split_off_first() {
         if *number <= last {
             return None;
@@ -82,12 +85,13 @@ pub(crate) fn write_parameters(
 /// would accept so many.
 pub(crate) fn count_one_more(record: &mut [u8]) -> Option<()> {
     let count = record.first_chunk_mut()?;
-    let more = u32::from_le_bytes(*count).checked_add(1).filter(|it| *it <= CONTRIBUTIONS_MAX)?;
+    let more =
+        u32::from_le_bytes(*count).checked_add(1).filter(|count| *count <= CONTRIBUTIONS_MAX)?;
     *count = more.to_le_bytes();
     Some(())
 }
 
-pub(crate) fn no_room() -> crate::FormatError {
+pub(crate) fn no_space() -> crate::FormatError {
     crate::FormatError::malformed("has no room for this contribution")
 }
 

@@ -100,11 +100,13 @@ const fn little_endian<const N: usize>(hex: &str) -> [u8; N] {
     const fn digit(digit: u8) -> u8 {
         if digit <= b'9' { digit - b'0' } else { digit - b'a' + 10 }
     }
-    let (hex, mut bytes, mut place) = (hex.as_bytes(), [0; N], 0);
+    let hex = hex.as_bytes();
+    let mut bytes = [0; N];
+    let mut index = 0;
     assert!(hex.len() == 2 * N);
-    while place < N {
-        bytes[N - 1 - place] = digit(hex[2 * place]) << 4 | digit(hex[2 * place + 1]);
-        place += 1;
+    while index < N {
+        bytes[N - 1 - index] = digit(hex[2 * index]) << 4 | digit(hex[2 * index + 1]);
+        index += 1;
     }
     bytes
 }

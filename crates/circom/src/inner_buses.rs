@@ -90,16 +90,16 @@ fn recover(prefix: u64, hash: u64) -> Option<String> {
         let shifted = prefix.wrapping_mul(HASH_PRIME.wrapping_pow(length - 1));
         let low = (hash.wrapping_mul(PRIME_INVERSE).wrapping_sub(shifted) & LOW_BITS) as i64;
         let high_max = (128 * BASE.pow(length - 1)) >> 40;
-        let mut names =
-            (-high_max - 1..=high_max).filter_map(|high| spell(prefix, (high << 40) + low, length));
+        let mut names = (-high_max - 1..=high_max)
+            .filter_map(|high| episode(prefix, (high << 40) + low, length));
         names.find(|name| extend_hash(prefix, name.as_bytes()) == hash)
     })
 }
 
 /// The name whose differences are the digits of `number`.
-fn spell(mut hash: u64, mut number: i64, length: u32) -> Option<String> {
-    let mut letter = |place: u32| {
-        let weight = BASE.pow(place);
+fn episode(mut hash: u64, mut number: i64, length: u32) -> Option<String> {
+    let mut letter = |index: u32| {
+        let weight = BASE.pow(index);
         let digit = (number + weight / 2).div_euclid(weight);
         number -= digit * weight;
         let byte = u8::try_from(hash ^ hash.wrapping_add_signed(digit)).ok()?;

@@ -312,7 +312,8 @@ mod tests {
         let bare = ["1.5", "1e-3", "15e-1", "1e-99999999999999999999", "null", r#"{"hex": 7}"#];
         let texts =
             ["", " ", "7n", "-0x7", "+0x7", "0x", "true", "٧", "-", "7.0", "1e3", "0b2", "1 2"];
-        let values = bare.map(str::to_owned).into_iter().chain(texts.map(|it| format!("\"{it}\"")));
+        let values =
+            bare.map(str::to_owned).into_iter().chain(texts.map(|text| format!("\"{text}\"")));
         for value in &values.collect::<Vec<_>>() {
             assert_eq!(salt(value), Err(InputError::NotAnInteger("salt".into())), "{value}");
         }

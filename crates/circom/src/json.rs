@@ -70,8 +70,9 @@ impl<F: FnMut(Entry<'_>) -> Result<(), InputError>> Walk<'_, F> {
         if innermost != Some("{") || level > LEVELS_MAX {
             return self.list(hash);
         }
-        let (is_object, length) = (self.tokens.next() == Some("{"), self.name.len());
-        for place in 0usize.. {
+        let is_object = self.tokens.next() == Some("{");
+        let length = self.name.len();
+        for index in 0usize.. {
             if matches!(self.tokens.clone().next(), Some("}" | "]") | None) {
                 break;
             }
@@ -79,7 +80,7 @@ impl<F: FnMut(Entry<'_>) -> Result<(), InputError>> Walk<'_, F> {
                 self.name.extend((level > 0).then_some('.'));
                 self.name.push_str(&unquote(self.tokens.next().unwrap_or_default()));
             } else {
-                let _ = write!(self.name, "[{place}]");
+                let _ = write!(self.name, "[{index}]");
             }
             self.value(extend_hash(hash, &self.name.as_bytes()[length..]), level + 1)?;
             self.name.truncate(length);
@@ -90,7 +91,9 @@ impl<F: FnMut(Entry<'_>) -> Result<(), InputError>> Walk<'_, F> {
 
     /// Reads a single value, or arrays of values with any nesting.
     fn list(&mut self, hash: u64) -> Result<(), InputError> {
-        let (tokens, mut count, mut open) = (self.tokens.clone(), 0, 0usize);
+        let tokens = self.tokens.clone();
+        let mut count = 0;
+        let mut open = 0usize;
         let mut object = None;
         for token in self.tokens.by_ref() {
             match token {
@@ -149,15 +152,15 @@ fn string_length(json: &[u8]) -> Option<usize> {
 fn find_quote(bytes: &[u8]) -> Option<usize> {
     const ONES: u64 = u64::from_le_bytes([1; 8]);
     let (words, rest) = bytes.as_chunks();
-    for (place, word) in words.iter().enumerate() {
+    for (index, word) in words.iter().enumerate() {
         let differences = u64::from_le_bytes(*word) ^ (ONES * u64::from(b'"'));
         // The lowest bit that this sets is in the first byte that is 0.
         let zeros = differences.wrapping_sub(ONES) & !differences & (ONES << 7);
         if zeros != 0 {
-            return Some(8 * place + zeros.trailing_zeros() as usize / 8);
+            return Some(8 * index + zeros.trailing_zeros() as usize / 8);
         }
     }
-    rest.iter().position(|byte| *byte == b'"').map(|place| 8 * words.len() + place)
+    rest.iter().position(|byte| *byte == b'"').map(|index| 8 * words.len() + index)
 }
 
 /// A JSON string without its quotes, and with its escapes.

@@ -61,7 +61,8 @@ impl InputLayout {
         let given = self.table.given(json, schema, curve)?;
         let public = given.range(..=self.outputs.saturating_add(self.public_inputs));
         let values: Vec<_> = public.flat_map(|(_, (_, values))| values.iter().copied()).collect();
-        let (given, expected) = (values.len(), self.public_inputs as usize);
+        let given = values.len();
+        let expected = self.public_inputs as usize;
         if given == expected {
             Ok(values)
         } else {

@@ -13,17 +13,17 @@ use crate::json::{between_quotes, unquote};
 /// The bits of a floating-point number's significand.
 const EXACT_BITS: usize = 53;
 
-pub(crate) enum Wrong {
+pub(crate) enum ParseError {
     NotAnInteger,
     TooLarge,
     Rounded,
 }
 
 /// Reads a JSON value into `number`, which must be 0. Values that move leave copies behind.
-pub(crate) fn read(json: &str, curve: Curve, number: &mut [u8; 32]) -> Result<(), Wrong> {
+pub(crate) fn read(json: &str, curve: Curve, number: &mut [u8; 32]) -> Result<(), ParseError> {
     let is_negative = read_magnitude(json, number)?;
     if !curve.is_scalar(number) {
-        return Err(Wrong::TooLarge);
+        return Err(ParseError::TooLarge);
     }
     if is_negative {
         negate(number, curve);
@@ -32,7 +32,7 @@ pub(crate) fn read(json: &str, curve: Curve, number: &mut [u8; 32]) -> Result<()
 }
 
 /// As [`read`], for any field. Returns whether the number is negative.
-pub(crate) fn read_magnitude(json: &str, number: &mut [u8; 32]) -> Result<bool, Wrong> {
+pub(crate) fn read_magnitude(json: &str, number: &mut [u8; 32]) -> Result<bool, ParseError> {
     match json {
         "true" | "false" => {
             number[0] = u8::from(json == "true");
@@ -49,7 +49,7 @@ pub(crate) fn read_magnitude(json: &str, number: &mut [u8; 32]) -> Result<bool, 
 
 /// As [`read`], for a quoted integer that is too large. Returns false for any other value.
 pub(crate) fn read_remainder(json: &str, curve: Curve, number: &mut [u8; 32]) -> bool {
-    let Err(Wrong::TooLarge) = read(json, curve, number) else { return false };
+    let Err(ParseError::TooLarge) = read(json, curve, number) else { return false };
     // snarkjs rounds a number without quotes, and so gets another remainder.
     let Some(text) = json.starts_with('"').then(|| unquote(json)) else { return false };
     let Ok((digits, base, is_negative)) = split(&text) else { return false };
@@ -71,13 +71,13 @@ pub(crate) fn read_remainder(json: &str, curve: Curve, number: &mut [u8; 32]) ->
 }
 
 /// Reads the magnitude, and returns whether the number is negative.
-fn read_text(text: &str, number: &mut [u8; 32]) -> Result<bool, Wrong> {
+fn read_text(text: &str, number: &mut [u8; 32]) -> Result<bool, ParseError> {
     let (digits, base, is_negative) = split(text)?;
     append(number, digits, base).map(|()| is_negative)
 }
 
 /// The digits of an integer, their base, and whether it is negative.
-fn split(text: &str) -> Result<(&[u8], u8, bool), Wrong> {
+fn split(text: &str) -> Result<(&[u8], u8, bool), ParseError> {
     let text = text.trim_matches(|letter: char| letter.is_whitespace() || letter == '\u{feff}');
     let (digits, base) = match text.as_bytes() {
         [b'0', b'x' | b'X', digits @ ..] => (digits, 16),
@@ -88,16 +88,16 @@ fn split(text: &str) -> Result<(&[u8], u8, bool), Wrong> {
     // Without an early exit, the compiler checks many digits at once.
     let largest = digits.iter().fold(0, |largest, digit| value_of(*digit).max(largest));
     if digits.is_empty() || largest >= base {
-        return Err(Wrong::NotAnInteger);
+        return Err(ParseError::NotAnInteger);
     }
     Ok((digits, base, text.starts_with('-')))
 }
 
 /// As [`read_text`], for a value without quotes. Integers are exact, whatever their size.
-fn read_bare(json: &str, number: &mut [u8; 32]) -> Result<bool, Wrong> {
+fn read_bare(json: &str, number: &mut [u8; 32]) -> Result<bool, ParseError> {
     let magnitude = json.trim_prefix('-');
     if !magnitude.starts_with(|letter: char| letter.is_ascii_digit()) {
-        return Err(Wrong::NotAnInteger);
+        return Err(ParseError::NotAnInteger);
     }
     if magnitude.bytes().all(|digit| digit.is_ascii_digit()) {
         append(number, magnitude.as_bytes(), 10)?;
@@ -108,7 +108,7 @@ fn read_bare(json: &str, number: &mut [u8; 32]) -> Result<bool, Wrong> {
 }
 
 /// Reads a number with a fraction or an exponent, such as `120.0` or `1e3`.
-fn read_float(json: &str, number: &mut [u8; 32]) -> Result<(), Wrong> {
+fn read_float(json: &str, number: &mut [u8; 32]) -> Result<(), ParseError> {
     let (digits, exponent) = json.split_once(['e', 'E']).unwrap_or((json, "0"));
     let (whole, fraction) = digits.split_once('.').unwrap_or((digits, ""));
     let digits = Zeroizing::new([whole, fraction].concat());
@@ -120,14 +120,14 @@ fn read_float(json: &str, number: &mut [u8; 32]) -> Result<(), Wrong> {
     let exponent = exponent.parse().unwrap_or(endless);
     let zeros = exponent.saturating_add(whole.len() as i64 - significant.len() as i64);
     if zeros < 0 {
-        return Err(Wrong::NotAnInteger);
+        return Err(ParseError::NotAnInteger);
     }
     append(number, significant.as_bytes(), 10)?;
     // The number is not 0, so it overflows after 78 rounds at most.
     (0..zeros).try_for_each(|_| append(number, b"0", 10))?;
     let mut ones = (0..256).filter(|bit| number[bit / 8] >> (bit % 8) & 1 == 1);
     match (ones.next(), ones.next_back()) {
-        (Some(lowest), Some(highest)) if highest - lowest >= EXACT_BITS => Err(Wrong::Rounded),
+        (Some(lowest), Some(highest)) if highest - lowest >= EXACT_BITS => Err(ParseError::Rounded),
         _ => Ok(()),
     }
 }
@@ -151,7 +151,7 @@ const fn value_of_eight(digits: [u8; 8], base: u64) -> u64 {
 }
 
 /// Appends valid digits to a little-endian number.
-fn append(number: &mut [u8; 32], digits: &[u8], base: u8) -> Result<(), Wrong> {
+fn append(number: &mut [u8; 32], digits: &[u8], base: u8) -> Result<(), ParseError> {
     let base = u64::from(base);
     let (first, eights) = digits.as_rchunks();
     let value = first.iter().fold(0, |sum, digit| sum * base + u64::from(value_of(*digit)));
@@ -159,7 +159,7 @@ fn append(number: &mut [u8; 32], digits: &[u8], base: u8) -> Result<(), Wrong> {
     for digits in eights {
         excess |= multiply_add(number, base.pow(8), value_of_eight(*digits, base));
     }
-    if excess == 0 { Ok(()) } else { Err(Wrong::TooLarge) }
+    if excess == 0 { Ok(()) } else { Err(ParseError::TooLarge) }
 }
 
 /// Returns the part of the result above 256 bits.
@@ -213,7 +213,7 @@ mod tests {
         let mut number = [0; 32];
         match read_magnitude(json, &mut number) {
             Ok(_) => Some(BigUint::from_bytes_le(&number)),
-            Err(Wrong::TooLarge) => None,
+            Err(ParseError::TooLarge) => None,
             Err(_) => panic!("{json}"),
         }
     }

@@ -95,7 +95,8 @@ impl<R: Read + Seek> Zkey<R> {
         lists: [&[u8]; 3],
     ) -> io::Result<()> {
         let own = HEAD..=PreparedPart::Products as u32;
-        let kept: Vec<u32> = self.sections.numbers().filter(|it| !own.contains(it)).collect();
+        let kept: Vec<u32> =
+            self.sections.numbers().filter(|number| !own.contains(number)).collect();
         let count = (kept.len() + own.count()) as u32;
         let mut writer = Writer::new(file, crate::zkey::MAGIC, crate::zkey::VERSION, count)?;
         for number in kept {

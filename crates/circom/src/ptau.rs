@@ -5,7 +5,7 @@
 
 use std::io::{self, Read, Seek, Write};
 
-use crate::contribution::{CONTRIBUTIONS_MAX, count_one_more, no_room};
+use crate::contribution::{CONTRIBUTIONS_MAX, count_one_more, no_space};
 use crate::sections::OTHER_CURVE;
 use crate::{AnyFile, Curve, FormatError, PowersContribution, Section, Sections, Writer};
 
@@ -125,7 +125,8 @@ impl<R: Read + Seek> Ptau<R> {
         let curve = curve
             .filter(|curve| curve.base_modulus() == modulus)
             .ok_or(FormatError::Unsupported(OTHER_CURVE))?;
-        let (power, ceremony_power) = (header.u32()?, header.u32()?);
+        let power = header.u32()?;
+        let ceremony_power = header.u32()?;
         header.end()?;
         Ok(Ptau { curve, power, ceremony_power, sections })
     }
@@ -249,7 +250,7 @@ impl<R: Read + Seek> Ptau<R> {
         if let Some(next) = next {
             count_one_more(&mut record)
                 .and_then(|()| next.write(&mut record))
-                .ok_or_else(no_room)?;
+                .ok_or_else(no_space)?;
         }
         Ok(record)
     }

@@ -56,13 +56,16 @@ impl PowersContribution {
         curve: Curve,
     ) -> Result<Self, FormatError> {
         let mut take = |length: usize| section.take(length);
-        let (g1, g2) = (curve.g1_bytes(), curve.g2_bytes());
+        let g1 = curve.g1_bytes();
+        let g2 = curve.g2_bytes();
         let [tau1, tau2, alpha1, beta1, beta2] =
             [take(g1)?, take(g2)?, take(g1)?, take(g1)?, take(g2)?];
         let ratios = [[take(g1)?, take(g1)?], [take(g1)?, take(g1)?], [take(g1)?, take(g1)?]];
         let products2 = [take(g2)?, take(g2)?, take(g2)?];
-        let (partial_hash, next_challenge) = (section.bytes()?, section.bytes()?);
-        let (kind, length) = (section.u32()?, section.u32()? as usize);
+        let partial_hash = section.bytes()?;
+        let next_challenge = section.bytes()?;
+        let kind = section.u32()?;
+        let length = section.u32()? as usize;
         if kind > 1 || length > PARAMETERS_MAX {
             return Err(FormatError::malformed("has a contribution with unknown parameters"));
         }

@@ -129,27 +129,29 @@ impl R1cs {
         let mut file = R1csFile::open(file)?;
         let R1csHeader { curve, wires, public_outputs, public_inputs, private_inputs, .. } =
             file.header;
-        let (mut matrices, mut places) = ([const { Matrix::new() }; 3], HashMap::new());
+        let mut matrices = [const { Matrix::new() }; 3];
+        let mut indices = HashMap::new();
         // Most terms repeat one of few coefficients, and so need no expensive hash.
         let mut recent = vec![None; 1 << RECENT_BITS];
         file.terms(|constraint, matrix, wire, coefficient| {
-            let (matrix, next) = (&mut matrices[matrix], places.len() as u32);
+            let matrix = &mut matrices[matrix];
+            let next = indices.len() as u32;
             if matrix.terms.len() == u32::MAX as usize {
                 return Err(FormatError::malformed("has more than 2^32 terms"));
             }
             matrix.end_rows(constraint);
             let recent = &mut recent[recent_slot(coefficient)];
             let coefficient = match *recent {
-                Some((known, place)) if known == *coefficient => place,
-                _ => recent.insert((*coefficient, *places.entry(*coefficient).or_insert(next))).1,
+                Some((known, index)) if known == *coefficient => index,
+                _ => recent.insert((*coefficient, *indices.entry(*coefficient).or_insert(next))).1,
             };
             matrix.terms.push(Term { wire, coefficient });
             Ok(())
         })??;
         matrices.iter_mut().for_each(|matrix| matrix.end_rows(file.header.constraints));
-        let mut coefficients = vec![[0; 32]; places.len()];
-        for (coefficient, place) in places {
-            coefficients[place as usize] = coefficient;
+        let mut coefficients = vec![[0; 32]; indices.len()];
+        for (coefficient, index) in indices {
+            coefficients[index as usize] = coefficient;
         }
         Ok(R1cs {
             curve,
@@ -362,7 +364,8 @@ impl<R: Read + Seek> R1csFile<R> {
         for constraint in 0..constraints {
             for matrix in 0..3 {
                 for _ in 0..section.u32()? {
-                    let (wire, coefficient) = (section.u32()?, section.bytes::<32>()?);
+                    let wire = section.u32()?;
+                    let coefficient = section.bytes::<32>()?;
                     if wire >= wires {
                         return Err(FormatError::malformed(format!(
                             "constraint {constraint} uses wire {wire}, and there are only {wires}"

@@ -28,9 +28,9 @@ pub fn reduce_inputs(inputs: &mut Vec<u8>, curve: Curve) -> BTreeSet<String> {
             }
             let mut written = Zeroizing::new(String::with_capacity(LENGTH));
             let _ = numbers::write(&mut *written, &number, curve);
-            let place = &mut reduced[value.as_ptr().addr() - text.as_ptr().addr()..][..value.len()];
-            place.fill(b' ');
-            place[..written.len()].copy_from_slice(written.as_bytes());
+            let index = &mut reduced[value.as_ptr().addr() - text.as_ptr().addr()..][..value.len()];
+            index.fill(b' ');
+            index[..written.len()].copy_from_slice(written.as_bytes());
             if names.len() < NAMES_MAX {
                 // An array of buses is one input.
                 names.insert(printable(entry.name.split('[').next().unwrap_or_default()));
@@ -63,8 +63,11 @@ mod tests {
         for curve in Curve::ALL {
             let modulus = &BigUint::from_bytes_le(curve.scalar_modulus());
             let edges = [modulus.clone(), modulus * 16u8, BigUint::from(1u8) << 256];
-            let edges = edges.into_iter().flat_map(|it: BigUint| [&it - 1u8, &it + 1u8, it]);
-            for n in edges.chain((155..400).step_by(3).map(|it| BigUint::from(3u8).pow(it))) {
+            let edges =
+                edges.into_iter().flat_map(|edge: BigUint| [&edge - 1u8, &edge + 1u8, edge]);
+            for n in
+                edges.chain((155..400).step_by(3).map(|exponent| BigUint::from(3u8).pow(exponent)))
+            {
                 let spellings = format!(r#""{n}","{n:#x}","{n:#o}","{n:#b}","\t+0{n}","-{n}""#);
                 for text in spellings.split(',') {
                     let (json, names) = reduced(&format!("{{\"x\":{text}}}"), curve);

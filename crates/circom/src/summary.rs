@@ -47,9 +47,9 @@ impl Schema {
         mut inputs: impl Iterator<Item = Signal>,
     ) -> Option<Self> {
         let mut summary = Summary::default();
-        let has_room = outputs.all(|output| summary.add(output, true))
+        let has_capacity = outputs.all(|output| summary.add(output, true))
             && inputs.all(|input| summary.add(input, false));
-        has_room.then_some(summary.schema)
+        has_capacity.then_some(summary.schema)
     }
 
     /// Each input with the slot that it has in the circuit's witness generator.
@@ -95,7 +95,9 @@ impl Summary {
         let continues = |last: &&mut Signal| {
             self.joins_buses && (last.is_rest() || last.name == signal.name && last.bus().is_some())
         };
-        if let Some([length]) = inputs.last_mut().filter(continues).map(|it| &mut *it.dimensions) {
+        if let Some([length]) =
+            inputs.last_mut().filter(continues).map(|signal| &mut *signal.dimensions)
+        {
             *length = length.saturating_add(size);
         } else if inputs.len() < NAMES_MAX && self.bytes + signal.bytes() <= BYTES_MAX {
             self.bytes += signal.bytes();

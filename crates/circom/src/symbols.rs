@@ -51,12 +51,12 @@ impl Signal {
 
     /// The name of each value, in order: `salt`, or `birth[0]`, `birth[1]` and so on.
     pub fn names(&self) -> impl Iterator<Item = String> + '_ {
-        (0..self.size()).map(|place| {
+        (0..self.size()).map(|index| {
             let mut name = self.name.clone();
             let mut block = self.size();
             for length in &self.dimensions {
                 block /= *length as usize;
-                name.push_str(&format!("[{}]", place / block % *length as usize));
+                name.push_str(&format!("[{}]", index / block % *length as usize));
             }
             name
         })
@@ -177,14 +177,14 @@ struct Arrays {
     /// The array that is being read, and whether it is an output.
     open: Option<(Signal, bool)>,
     /// The last value's place in its array, and how many values of that array were there.
-    place: Vec<u32>,
+    index: Vec<u32>,
     count: usize,
 }
 
 impl Arrays {
     fn add(&mut self, line: &Line<'_>, output: bool, public: bool) -> Result<(), FormatError> {
         let name = line.name.strip_prefix("main.").and_then(split);
-        let (name, place) = name.ok_or_else(|| line.malformed("names no signal of `main`"))?;
+        let (name, index) = name.ok_or_else(|| line.malformed("names no signal of `main`"))?;
         if name.matches(['.', '[']).count() > LEVELS_MAX {
             return Err(line.malformed("is in too many buses and arrays"));
         }
@@ -192,22 +192,22 @@ impl Arrays {
             Some((signal, is_output))
                 if signal.name == name && (*is_output, signal.public) == (output, public) =>
             {
-                if place.len() != self.place.len() || place <= self.place {
+                if index.len() != self.index.len() || index <= self.index {
                     return Err(line.malformed("does not continue its array"));
                 }
-                for (length, place) in signal.dimensions.iter_mut().zip(&place) {
-                    *length = (*length).max(place + 1);
+                for (length, index) in signal.dimensions.iter_mut().zip(&index) {
+                    *length = (*length).max(index + 1);
                 }
                 self.count += 1;
             }
             _ => {
                 self.end()?;
-                let dimensions = place.iter().map(|place| place + 1).collect();
+                let dimensions = index.iter().map(|index| index + 1).collect();
                 self.open = Some((Signal { name: name.into(), dimensions, public }, output));
                 self.count = 1;
             }
         }
-        self.place = place;
+        self.index = index;
         Ok(())
     }
 
@@ -229,14 +229,15 @@ impl Arrays {
 
 /// Splits `point[1].x[2][3]` into `point[1].x` and the places 2 and 3.
 fn split(name: &str) -> Option<(&str, Vec<u32>)> {
-    let (mut rest, mut places) = (name, Vec::new());
+    let mut rest = name;
+    let mut indices = Vec::new();
     while let Some(begin) = rest.strip_suffix(']') {
-        let (before, place) = begin.rsplit_once('[')?;
-        places.push(place.parse().ok().filter(|place| *place < u32::MAX)?);
+        let (before, index) = begin.rsplit_once('[')?;
+        indices.push(index.parse().ok().filter(|index| *index < u32::MAX)?);
         rest = before;
     }
-    places.reverse();
-    (!rest.is_empty() && places.len() <= DIMENSIONS_MAX).then_some((rest, places))
+    indices.reverse();
+    (!rest.is_empty() && indices.len() <= DIMENSIONS_MAX).then_some((rest, indices))
 }
 
 impl R1cs {

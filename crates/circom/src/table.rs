@@ -12,7 +12,7 @@ use zeroize::Zeroizing;
 use crate::inner_buses::{Field, InnerBuses};
 use crate::inputs::{Values, printable, quoted};
 use crate::json::{self, Entry, name_hash};
-use crate::numbers::{self, Wrong};
+use crate::numbers::{self, ParseError};
 use crate::{Curve, InputError, Inputs, Schema, Signal};
 
 /// Where the values of one name are. The ledger stores this type, so its fields are a format.
@@ -105,8 +105,8 @@ impl InputTable {
     /// The input with this hash.
     #[must_use]
     pub fn find(&self, hash: u64) -> Option<InputSlot> {
-        let place = self.slots.binary_search_by_key(&hash, |slot| slot.hash).ok()?;
-        Some(self.slots[place])
+        let index = self.slots.binary_search_by_key(&hash, |slot| slot.hash).ok()?;
+        Some(self.slots[index])
     }
 
     /// Names that have each input value once, in the order of the signals. Buses are taken as a
@@ -176,12 +176,14 @@ impl InputTable {
         schema: Option<&Schema>,
         curve: Curve,
     ) -> Result<Given, InputError> {
-        let (mut given, mut count, mut first_empty) = (Given::new(), 0, None);
+        let mut given = Given::new();
+        let mut count = 0;
+        let mut first_empty = None;
         let mut buses = InnerBuses::new(self, schema);
         json::entries(json, |entry| {
             count += entry.count;
-            if let Some(place) = entry.object {
-                return Err(self.object_among_values(&entry, place, schema));
+            if let Some(index) = entry.object {
+                return Err(self.object_among_values(&entry, index, schema));
             }
             let Some(slot) = self.find(entry.hash) else {
                 // Inputs of length 0 are in no table. snarkjs takes `[]` under any name.
@@ -245,11 +247,11 @@ impl InputTable {
     fn object_among_values(
         &self,
         entry: &Entry<'_>,
-        place: usize,
+        index: usize,
         schema: Option<&Schema>,
     ) -> InputError {
         if self.has_numbers(entry.name) {
-            InputError::NotAnInteger(name_of_value(entry, place, schema))
+            InputError::NotAnInteger(name_of_value(entry, index, schema))
         } else if let Some(holder) = self.number_with_field(entry.name) {
             InputError::NotAnInteger(printable(holder))
         } else if self.is_whole && self.find(entry.hash).or(self.outer_input(entry.name)).is_none()
@@ -331,12 +333,12 @@ fn distribute(
     Ok(())
 }
 
-fn name_of_value(entry: &Entry<'_>, place: usize, schema: Option<&Schema>) -> String {
+fn name_of_value(entry: &Entry<'_>, index: usize, schema: Option<&Schema>) -> String {
     let is_named = |signal: &&Signal| signal.name == entry.name;
     let signal = schema.and_then(|schema| schema.inputs.iter().find(is_named));
-    signal.and_then(|signal| signal.names().nth(place)).unwrap_or_else(|| match entry.count {
+    signal.and_then(|signal| signal.names().nth(index)).unwrap_or_else(|| match entry.count {
         1 => printable(entry.name),
-        _ => format!("{}[{place}]", printable(entry.name)),
+        _ => format!("{}[{index}]", printable(entry.name)),
     })
 }
 
@@ -352,13 +354,13 @@ fn read_values(
     schema: Option<&Schema>,
     curve: Curve,
 ) -> Result<Values, InputError> {
-    let name = |place: usize| name_of_value(entry, place, schema);
+    let name = |index: usize| name_of_value(entry, index, schema);
     let mut values = Zeroizing::new(vec![[0; 32]; entry.count]);
-    for (place, (value, text)) in values.iter_mut().zip(entry.values()).enumerate() {
+    for (index, (value, text)) in values.iter_mut().zip(entry.values()).enumerate() {
         numbers::read(text, curve, value).map_err(|wrong| match wrong {
-            Wrong::NotAnInteger => InputError::NotAnInteger(name(place)),
-            Wrong::TooLarge => InputError::TooLarge { name: name(place), curve },
-            Wrong::Rounded => InputError::Rounded(name(place)),
+            ParseError::NotAnInteger => InputError::NotAnInteger(name(index)),
+            ParseError::TooLarge => InputError::TooLarge { name: name(index), curve },
+            ParseError::Rounded => InputError::Rounded(name(index)),
         })?;
     }
     Ok(values)

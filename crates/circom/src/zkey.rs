@@ -7,7 +7,7 @@
 use std::io::{self, Read, Seek, Write};
 
 use crate::contribution::{
-    CONTRIBUTIONS_MAX, PARAMETERS_MAX, count_one_more, no_room, read_parameters, write_parameters,
+    CONTRIBUTIONS_MAX, PARAMETERS_MAX, count_one_more, no_space, read_parameters, write_parameters,
 };
 use crate::r1cs::read_field;
 use crate::sections::OTHER_CURVE;
@@ -173,7 +173,8 @@ impl<R: Read + Seek> Zkey<R> {
     pub fn setup_record(&mut self) -> Result<SetupRecord, FormatError> {
         let curve = self.header.curve;
         let mut section = self.sections.section(CONTRIBUTIONS)?;
-        let (circuit_hash, count) = (section.bytes()?, section.u32()?);
+        let circuit_hash = section.bytes()?;
+        let count = section.u32()?;
         if count > CONTRIBUTIONS_MAX {
             return Err(FormatError::malformed(format!("claims to have {count} contributions")));
         }
@@ -195,11 +196,11 @@ impl<R: Read + Seek> Zkey<R> {
         self.setup_record()?;
         let mut section = self.sections.section(CONTRIBUTIONS)?;
         let mut record = section.take(section.left() as usize)?;
-        count_one_more(&mut record[64..]).ok_or_else(no_room)?;
+        count_one_more(&mut record[64..]).ok_or_else(no_space)?;
         let ContributionRecord { delta1, base1, product1, product2, challenge, name, beacon } =
             next;
         record.extend([&delta1[..], base1, product1, product2, challenge].concat());
-        write_parameters(name.as_deref(), beacon.as_ref(), &mut record).ok_or_else(no_room)?;
+        write_parameters(name.as_deref(), beacon.as_ref(), &mut record).ok_or_else(no_space)?;
         Ok(record)
     }
 }
@@ -227,10 +228,12 @@ fn read_header(sections: &mut Sections<impl Read + Seek>) -> Result<ZkeyHeader, 
     }
     let [wires, public_signals, domain] = [section.u32()?, section.u32()?, section.u32()?];
     let mut point = |length: usize| section.take(length);
-    let (g1, g2) = (curve.g1_bytes(), curve.g2_bytes());
+    let g1 = curve.g1_bytes();
+    let g2 = curve.g2_bytes();
     let [alpha1, beta1] = [point(g1)?, point(g1)?];
     let [beta2, gamma2] = [point(g2)?, point(g2)?];
-    let (delta1, delta2) = (point(g1)?, point(g2)?);
+    let delta1 = point(g1)?;
+    let delta2 = point(g2)?;
     section.end()?;
     if wires <= public_signals {
         return malformed("has fewer wires than public signals".into());
@@ -269,10 +272,12 @@ fn read_contribution<R: Read>(
     section: &mut Section<'_, R>,
     curve: Curve,
 ) -> Result<ContributionRecord, FormatError> {
-    let (g1, g2) = (curve.g1_bytes(), curve.g2_bytes());
+    let g1 = curve.g1_bytes();
+    let g2 = curve.g2_bytes();
     let [delta1, base1, product1] = [section.take(g1)?, section.take(g1)?, section.take(g1)?];
     let product2 = section.take(g2)?;
-    let (challenge, kind) = (section.bytes()?, section.u32()?);
+    let challenge = section.bytes()?;
+    let kind = section.u32()?;
     let length = section.u32()? as usize;
     let malformed = || FormatError::malformed("has a contribution with unknown parameters");
     if length > PARAMETERS_MAX {
@@ -290,8 +295,10 @@ fn check_lengths<R: Read + Seek>(
     sections: &Sections<R>,
 ) -> Result<(), FormatError> {
     let ZkeyHeader { curve, wires, public_signals, domain, .. } = header;
-    let (wires, ic) = (u64::from(*wires), u64::from(*public_signals) + 1);
-    let (g1, g2) = (curve.g1_bytes(), curve.g2_bytes());
+    let wires = u64::from(*wires);
+    let ic = u64::from(*public_signals) + 1;
+    let g1 = curve.g1_bytes();
+    let g2 = curve.g2_bytes();
     let lists = [
         (Part::Ic, ic, g1),
         (Part::A, wires, g1),

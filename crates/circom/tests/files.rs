@@ -44,7 +44,7 @@ fn symbols_give_the_inputs_and_explain_a_constraint() {
         let Schema { outputs, inputs } = &symbols.schema;
         let names: Vec<_> = inputs
             .iter()
-            .map(|it| (it.name.as_str(), it.dimensions.as_slice(), it.public))
+            .map(|signal| (signal.name.as_str(), signal.dimensions.as_slice(), signal.public))
             .collect();
         let expected = [
             ("today", &[][..], true),

@@ -35,7 +35,8 @@ fn schema_of(names: impl IntoIterator<Item = String>, public: u32) -> Schema {
     let lines = (1..).zip(names).map(|(label, name)| format!("{label},{label},0,main.{name}\n"));
     let lines: Vec<String> = lines.collect();
     let all = lines.len() as u32;
-    let (wires, private_inputs) = (all + 1, all - public);
+    let wires = all + 1;
+    let private_inputs = all - public;
     let shape = Shape { wires, outputs: 0, public_inputs: public, private_inputs };
     Symbols::read_with(lines.concat().as_bytes(), &shape).unwrap().schema
 }
@@ -232,24 +233,25 @@ fn deep_nesting_and_long_names_need_no_stack_and_no_second_pass() {
     };
     assert_eq!(nested("[", "]").unwrap(), r#"{"x":7}"#);
     assert_eq!(nested(r#"{"x":"#, "}"), Err(InputError::NotAnInteger("x".into())));
-    let (name, fields) = ("n".repeat(1 << 20), r#""a":[],"#.repeat(100_000));
+    let name = "n".repeat(1 << 20);
+    let fields = r#""a":[],"#.repeat(100_000);
     let long = format!(r#"{{"{name}": {{{fields}"b":[]}}, "x": 7}}"#);
     assert_eq!(plain(&long, &schema).unwrap(), r#"{"x":7}"#);
 }
 
 #[test]
 fn too_many_private_names_are_summarised_and_public_ones_stay() {
-    let public = || (0..4096).map(|place| format!("seen[{place}].x"));
-    let private = (0..100_000).map(|place| format!("fix[{place}].lat"));
+    let public = || (0..4096).map(|index| format!("seen[{index}].x"));
+    let private = (0..100_000).map(|index| format!("fix[{index}].lat"));
     let schema = schema_of(public().chain(private), 4096);
     assert!(schema.public_names().eq(public()));
     assert_eq!((schema.inputs.len(), schema.inputs[4096].size()), (4097, 100_000));
 
-    let plain_names = schema_of((0..5000).map(|place| format!("x{place}")), 1);
+    let plain_names = schema_of((0..5000).map(|index| format!("x{index}")), 1);
     let rest = plain_names.inputs.last().unwrap();
     assert!(rest.is_rest() && rest.size() == 5000 - 4096);
     assert!(
-        !schema_of((0..4096).map(|place| format!("x{place}")), 1).inputs.last().unwrap().is_rest()
+        !schema_of((0..4096).map(|index| format!("x{index}")), 1).inputs.last().unwrap().is_rest()
     );
 
     let track = self::schema("cases/many-bus-fields").unwrap();
@@ -267,7 +269,7 @@ fn slot(name: &str, start: u32, size: u32) -> InputSlot {
 
 #[test]
 fn a_layout_without_the_private_names_still_needs_every_public_input() {
-    let private = (0..10_000).map(|place| slot(&format!("f[{place}].x"), 4 + place, 1));
+    let private = (0..10_000).map(|index| slot(&format!("f[{index}].x"), 4 + index, 1));
     let others = [slot("p", 2, 2), slot("p.x", 2, 1), slot("p.y", 3, 1), slot("f", 4, 10_000)];
     let table = InputTable::new(private.chain(others).collect(), 10_002);
     let layout = InputLayout::new(&table, 3).unwrap();

@@ -104,7 +104,8 @@ pub fn solidity(key: &KeyPoints, name: &str) -> String {
 /// As [`solidity`], with a choice of the exported functions.
 #[must_use]
 pub fn solidity_with(key: &KeyPoints, name: &str, interface: Interface) -> String {
-    let (curve, signals) = (key.curve, key.ic.len().saturating_sub(1));
+    let curve = key.curve;
+    let signals = key.ic.len().saturating_sub(1);
     let (head, _) = contract(curve).split_once("    // The key: begin.").unwrap_or_default();
     let head = head
         .replace("for any circuit. `zkpnet` encodes the key and the proofs.", "for one circuit.")
@@ -195,9 +196,9 @@ fn function_of_points(curve: Curve, signals: usize, check: &str) -> String {
         Curve::Bls12_381 => &[("a", 4), ("b", 8), ("c", 4)],
         Curve::Bn254 => &[("a", 2), ("b[0]", 2), ("b[1]", 2), ("c", 2)],
     };
-    let places = rows.iter().flat_map(|(name, length)| (0..*length).map(move |at| (name, at)));
+    let indices = rows.iter().flat_map(|(name, length)| (0..*length).map(move |at| (name, at)));
     let mut of_points = String::new();
-    for (word, (name, at)) in places.enumerate() {
+    for (word, (name, at)) in indices.enumerate() {
         of_points += &format!("        words[{word}] = {name}[{at}];\n");
     }
     format!(
@@ -214,7 +215,8 @@ fn function_of_points(curve: Curve, signals: usize, check: &str) -> String {
 
 /// The function that answers [`calldata`].
 fn function_of_bytes(curve: Curve, signals: usize, check: &str) -> String {
-    let (bytes, all) = (32 * proof_words(curve), proof_words(curve) + signals);
+    let bytes = 32 * proof_words(curve);
+    let all = proof_words(curve) + signals;
     format!(
         r#"    /// True if the proof is valid for these public signals. `proof` is A, B and C: {bytes} bytes.
     function verifyProof(bytes calldata proof, uint256[] calldata signals) external view returns (bool) {{
@@ -233,7 +235,8 @@ fn function_of_bytes(curve: Curve, signals: usize, check: &str) -> String {
 /// The statements that return the verdict on `words`. Their arithmetic is that of the contract for
 /// all circuits, but reads memory instead of calldata.
 fn check(key: &KeyPoints, signals: usize) -> String {
-    let (proof, constants) = (proof_words(key.curve), constants(key));
+    let proof = proof_words(key.curve);
+    let constants = constants(key);
     let all = proof + signals;
     let (_, rest) = contract(key.curve).split_once("// The copy: end.\n").unwrap_or_default();
     let lines = rest.split_inclusive('\n').take_while(|line| *line != "    }\n");
@@ -256,7 +259,8 @@ fn check(key: &KeyPoints, signals: usize) -> String {
 
 /// Writes the template to memory, with the proof. The arithmetic fills in the signals.
 fn constants(key: &KeyPoints) -> String {
-    let (mut source, mut place) = (String::new(), 0);
+    let mut source = String::new();
+    let mut index = 0;
     for (name, bytes) in template(key) {
         source += &format!("            // {name}\n");
         for (at, word) in (0..).step_by(32).zip(bytes.chunks(32)) {
@@ -265,9 +269,9 @@ fn constants(key: &KeyPoints) -> String {
                 PROOF => format!("mload(add(words, {at}))"),
                 _ => format!("0x{}", hex::encode(word)),
             };
-            source += &format!("            mstore(add(key, {}), {value})\n", place + at);
+            source += &format!("            mstore(add(key, {}), {value})\n", index + at);
         }
-        place += bytes.len();
+        index += bytes.len();
     }
     source
 }
@@ -292,8 +296,8 @@ fn template(key: &KeyPoints) -> Vec<(String, Vec<u8>)> {
         parts.push((SIGNAL.to_owned(), word(0)));
     }
     if let Some(constant) = key.ic.first() {
-        let place = if curve == Curve::Bn254 { 0 } else { parts.len() };
-        parts.insert(place, ("IC[0]".to_owned(), g1(curve, constant)));
+        let position = if curve == Curve::Bn254 { 0 } else { parts.len() };
+        parts.insert(position, ("IC[0]".to_owned(), g1(curve, constant)));
     }
     parts.push(("-gamma".to_owned(), minus(&key.gamma)));
     parts.push(("-alpha".to_owned(), g1(curve, &alpha)));

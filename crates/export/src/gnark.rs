@@ -92,7 +92,8 @@ mod tests {
     fn a_proof_has_the_layout_of_write_raw_to() {
         for curve in Curve::ALL {
             let example = fixtures::example(curve).proof;
-            let (bytes, size) = (proof(&example), width(curve));
+            let bytes = proof(&example);
+            let size = width(curve);
             assert_eq!(bytes.len(), 8 * size + 4 + 2 * size);
             assert_eq!(bytes[..size], example.a.x);
             // The coefficient of u comes first.
@@ -110,7 +111,8 @@ mod tests {
     fn a_key_has_the_layout_of_write_raw_to() {
         for curve in Curve::ALL {
             let key = fixtures::example(curve).key;
-            let (bytes, size) = (verifying_key(&key), width(curve));
+            let bytes = verifying_key(&key);
+            let size = width(curve);
             assert_eq!(bytes.len(), 18 * size + 4 + 4 * 2 * size + 8);
             assert_eq!(bytes[size..2 * size], key.alpha.y);
             assert_eq!(bytes[4 * size..5 * size], key.beta.x[1]);

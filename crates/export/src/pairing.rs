@@ -23,7 +23,8 @@ pub(crate) fn alpha_beta(key: &KeyPoints) -> Option<Target> {
 
 fn pair<E: Pairing>(in_g1: E::G1Affine, in_g2: E::G2Affine) -> Target {
     let value = E::pairing(in_g1, in_g2).0;
-    let mut numbers = value.to_base_prime_field_elements().map(|it| it.into_bigint().to_string());
+    let mut numbers =
+        value.to_base_prime_field_elements().map(|element| element.into_bigint().to_string());
     [(); 2].map(|()| [(); 3].map(|()| [(); 2].map(|()| numbers.next().unwrap_or_default())))
 }
 

@@ -63,14 +63,14 @@ type G2Json = [[String; 2]; 3];
 #[must_use]
 pub fn proof_json(proof: &ProofPoints) -> String {
     #[derive(Serialize)]
-    struct Proof {
+    struct ProofJson {
         pi_a: G1Json,
         pi_b: G2Json,
         pi_c: G1Json,
         protocol: &'static str,
         curve: &'static str,
     }
-    write(&Proof {
+    write(&ProofJson {
         pi_a: g1(&proof.a),
         pi_b: g2(&proof.b),
         pi_c: g1(&proof.c),
@@ -243,7 +243,7 @@ pub fn read_verification_key(json: &[u8]) -> Result<KeyPoints, ReadError> {
     file.expect("IC", "the key")?;
     let curve = file.curve()?;
     // snarkjs needs affine points for the signals, too. This bounds the inversions for a file.
-    let read = |(place, point): (usize, Field<'_>)| match place {
+    let read = |(index, point): (usize, Field<'_>)| match index {
         0 => point.g1(curve),
         _ => point.affine_g1(curve),
     };
@@ -438,7 +438,8 @@ impl<'a> Field<'a> {
     }
 
     fn g1(&self, curve: Curve) -> Result<G1Point, ReadError> {
-        let [[x, _], [y, _]] = self.point(curve, |it| Ok([it.coordinate(curve)?, Vec::new()]))?;
+        let [[x, _], [y, _]] =
+            self.point(curve, |reader| Ok([reader.coordinate(curve)?, Vec::new()]))?;
         Ok(G1Point { x, y })
     }
 
@@ -467,7 +468,7 @@ impl<'a> Field<'a> {
     }
 
     fn g2(&self, curve: Curve) -> Result<G2Point, ReadError> {
-        let [x, y] = self.point(curve, |it| it.pair(curve))?;
+        let [x, y] = self.point(curve, |reader| reader.pair(curve))?;
         Ok(G2Point { x, y })
     }
 }

@@ -177,7 +177,8 @@ fn public_inputs(json: &str, schema: &Schema) {
     let bus = InputSlot { hash: name_hash(b"p"), start: 5, size: 2 };
     let slots = schema.input_slots().map(|(_, slot)| slot).chain([bus]).collect();
     let layout = InputLayout::new(&InputTable::new(slots, 6), 6).unwrap();
-    let values = |inputs: Inputs| inputs.signals().flat_map(|(_, it)| it.to_vec()).collect();
+    let values =
+        |inputs: Inputs| inputs.signals().flat_map(|(_, values)| values.to_vec()).collect();
     let expected = Inputs::parse(json, schema, Curve::Bn254).map(values);
     assert_eq!(layout.public_inputs(json, None, Curve::Bn254).ok(), expected.ok());
 }
@@ -231,7 +232,7 @@ fn graph(data: &[u8]) {
     let Ok(layout) = layout else { return };
     let Some(schema) = graph.schema(&layout, public_signals) else { return };
     let input = |input: &Signal| {
-        let values = (0..input.size()).map(|place| (2 - 3 * place as i64).to_string());
+        let values = (0..input.size()).map(|index| (2 - 3 * index as i64).to_string());
         format!("\"{}\": [{}]", input.name, values.collect::<Vec<_>>().join(","))
     };
     let json = format!("{{{}}}", schema.inputs.iter().map(input).collect::<Vec<_>>().join(","));
@@ -264,7 +265,7 @@ fn interpreted(data: &[u8]) -> Option<Witness> {
 #[cfg(test)]
 mod tests {
     #[test]
-    #[ignore = "needs the generators that scripts/parts.sh downloads"]
+    #[ignore = "needs the generators that scripts/install-tools.sh downloads"]
     fn the_seeds_of_the_interpreter_reach_it() {
         let folder = std::path::PathBuf::from(std::env::var_os("CIRCOM_MODULES").unwrap());
         for name in ["mycircuit.wasm", "circuit2.wasm"] {

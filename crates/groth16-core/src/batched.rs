@@ -67,7 +67,8 @@ impl<'a, C: ArkBridge> Batched<'a, C> {
 
     /// Replaces each pair (x, y) by (x + y, x − y).
     pub fn butterflies(&self, xs: &mut [C::Point], ys: &mut [C::Point]) {
-        let (mut sums, mut differences) = (Self::own(xs), Self::own(ys));
+        let mut sums = Self::own(xs);
+        let mut differences = Self::own(ys);
         C::backend(self.instructions).butterflies(&mut sums, &mut differences);
         Self::put_back(xs, &sums);
         Self::put_back(ys, &differences);
@@ -96,14 +97,15 @@ impl<'a, C: ArkBridge> Batched<'a, C> {
         half: usize,
         work: impl Fn(usize, &mut [C::Point], &mut [C::Point]) -> Result<(), LoadError>,
     ) -> Result<(), LoadError> {
-        let (pairs, chunk) = (points.len() / 2, chunk_len());
+        let pairs = points.len() / 2;
+        let chunk = chunk_len();
         for first in (0..pairs).step_by(chunk) {
-            let places = (first..pairs.min(first + chunk)).map(|pair| pair + pair / half * half);
+            let indices = (first..pairs.min(first + chunk)).map(|pair| pair + pair / half * half);
             let (mut xs, mut ys): (Vec<_>, Vec<_>) =
-                places.clone().map(|place| (points[place], points[place + half])).unzip();
+                indices.clone().map(|index| (points[index], points[index + half])).unzip();
             work(first, &mut xs, &mut ys)?;
-            for (place, pair) in places.zip(xs.iter().zip(&ys)) {
-                (points[place], points[place + half]) = (*pair.0, *pair.1);
+            for (index, pair) in indices.zip(xs.iter().zip(&ys)) {
+                (points[index], points[index + half]) = (*pair.0, *pair.1);
             }
             self.watch.advance(weight::<C>() * xs.len())?;
         }
@@ -123,6 +125,6 @@ impl<'a, C: ArkBridge> Batched<'a, C> {
 fn collect(scalar: Scalars<'_>, first: usize, len: usize) -> Vec<Integer> {
     let mut scalars = vec![[0; 4]; len];
     let numbered = scalars.par_iter_mut().enumerate().with_min_len(1 << 10);
-    numbered.for_each(|(i, place)| *place = scalar(first + i));
+    numbered.for_each(|(i, index)| *index = scalar(first + i));
     scalars
 }

@@ -45,18 +45,18 @@ impl<V: Scalar> Domain<V> {
     }
 
     /// The row whose value the NTTs expect at this place.
-    pub(crate) fn row_at(&self, place: usize) -> usize {
-        place.wrapping_mul(self.inverse) & (self.size() - 1)
+    pub(crate) fn row_at(&self, index: usize) -> usize {
+        index.wrapping_mul(self.inverse) & (self.size() - 1)
     }
 
     /// The reverse of [`Self::row_at`].
-    pub(crate) fn place_of_row(&self, row: usize) -> usize {
+    pub(crate) fn index_of_row(&self, row: usize) -> usize {
         row.wrapping_mul(self.power) & (self.size() - 1)
     }
 
     /// Where [`Self::derivative`] puts the value for a place. This is its own reverse.
-    pub(crate) fn leaf_of(&self, place: usize) -> usize {
-        bit_reverse(place, self.log)
+    pub(crate) fn leaf_of(&self, index: usize) -> usize {
+        bit_reverse(index, self.log)
     }
 
     /// The values of n·X·p'(X), from those of p.
@@ -64,7 +64,7 @@ impl<V: Scalar> Domain<V> {
         self.ntt.derivative(values)
     }
 
-    /// n times the values of p at the odd roots, from those in the rows. See [`Self::place_of`].
+    /// n times the values of p at the odd roots, from those in the rows. See [`Self::index_of`].
     pub(crate) fn coset_extension(&self, values: &[V]) -> Wiped<V> {
         self.ntt.coset_extension(values)
     }
@@ -72,13 +72,14 @@ impl<V: Scalar> Domain<V> {
     /// The values of h·(X^n − 1) at the odd roots, from the values of n²·h in the rows.
     pub(crate) fn numerator_from_quotient(&self, mut h: Vec<V>) -> Wiped<V> {
         // X^n − 1 is −2 there, and extending multiplies by n.
-        let factor = (0..3 * self.log).fold(V::ZERO - V::ONE - V::ONE, |it, _| it * V::half());
+        let factor =
+            (0..3 * self.log).fold(V::ZERO - V::ONE - V::ONE, |product, _| product * V::half());
         h.iter_mut().for_each(|value| *value *= factor);
         self.ntt.coset_extension(&h)
     }
 
     /// Where [`Self::quotient_numerator_on_coset`] puts the value at the odd root with this number.
-    pub(crate) fn place_of(&self, odd_root: usize) -> usize {
+    pub(crate) fn index_of(&self, odd_root: usize) -> usize {
         // ψ'^(2i + 1) = ψ^(2e + 1).
         let odd = (2 * odd_root + 1).wrapping_mul(self.power) & (2 * self.size() - 1);
         bit_reverse(odd >> 1, self.log)
@@ -97,7 +98,8 @@ impl<V: Scalar> Domain<V> {
 
 /// The e below 2^bits with root^e = power, for a root of order 2^bits.
 fn logarithm<F: Field>(power: F, root: F, bits: u32) -> usize {
-    let (mut found, mut rest) = (0, power);
+    let mut found = 0;
+    let mut rest = power;
     let mut factor = root.inverse().unwrap_or(F::ONE);
     for bit in 0..bits {
         // This is 1 if the lowest bit of what is left is 0, and −1 otherwise.

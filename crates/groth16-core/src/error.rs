@@ -68,12 +68,12 @@ pub enum LoadError {
     NoContribution,
     /// Proofs would not bind a public signal.
     #[error(
-        "point {place} of the key's public signals is at infinity or repeats another one, so \
+        "point {index} of the key's public signals is at infinity or repeats another one, so \
          anyone can change public signals of a proof"
     )]
     FreeSignal {
         /// The place in the list of points, of which the first belongs to the constant 1.
-        place: usize,
+        index: usize,
     },
     /// Parts of the key contradict each other.
     #[error("the key contradicts itself: {what}")]

@@ -43,7 +43,8 @@ pub fn memory_to_prove(header: &ZkeyHeader, threads: usize) -> u64 {
 /// As [`memory_to_prove`], for a circuit with at least so many terms.
 #[must_use]
 pub fn memory_to_prove_terms(header: &ZkeyHeader, terms: u64, threads: usize) -> u64 {
-    let (of_wires, of_rows) = ([header.wires as usize; 3], [header.domain as usize, 0]);
+    let of_wires = [header.wires as usize; 3];
+    let of_rows = [header.domain as usize, 0];
     let terms = terms.max(TERMS * u64::from(header.domain));
     Counts { of_wires, of_rows, terms, has_r1cs: true }.memory(header, threads)
 }
@@ -99,8 +100,10 @@ impl Counts {
     }
 
     fn memory_on<E: Engine>(&self, header: &ZkeyHeader, threads: usize) -> u64 {
-        let (wires, domain) = (header.wires as usize, header.domain as usize);
-        let ([in_a, in_b, in_c], for_h) = (self.of_wires, self.of_rows[0] + self.of_rows[1]);
+        let wires = header.wires as usize;
+        let domain = header.domain as usize;
+        let [in_a, in_b, in_c] = self.of_wires;
+        let for_h = self.of_rows[0] + self.of_rows[1];
         if in_c + for_h > BASES_MAX {
             return u64::MAX;
         }
@@ -140,7 +143,8 @@ mod tests {
 
     #[test]
     fn a_key_with_sixty_terms_in_a_constraint_needs_under_half_of_its_file_size() {
-        let (wires, domain) = (1_600_061, 1 << 21);
+        let wires = 1_600_061;
+        let domain = 1 << 21;
         let point = Vec::new;
         let header = ZkeyHeader {
             curve: Curve::Bn254,
@@ -154,7 +158,8 @@ mod tests {
             delta1: point(),
             delta2: point(),
         };
-        let (of_wires, of_rows) = ([wires as usize; 3], [domain as usize, 0]);
+        let of_wires = [wires as usize; 3];
+        let of_rows = [domain as usize, 0];
         let counts = Counts { of_wires, of_rows, terms: 96_000_000, has_r1cs: false };
         // The file has 4.87 GB, and a worker's heap peaks at 2.16 GB.
         let estimate = counts.memory(&header, 4);

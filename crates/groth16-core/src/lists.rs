@@ -37,7 +37,7 @@ pub fn chunk_len() -> usize {
 #[expect(clippy::exhaustive_enums)]
 pub enum PointError {
     File(FormatError),
-    Point { place: usize, defect: &'static str },
+    Point { index: usize, defect: &'static str },
 }
 
 /// Where the points of a list must be.
@@ -73,20 +73,20 @@ pub fn decode<C: ArkBridge>(bytes: &[u8], required: Required) -> Result<Vec<C::P
     let mut points = vec![<C::Point as AffineRepr>::zero(); bytes.len() / size];
     let tasks = points.chunks_mut(TASK_LEN).zip(bytes.chunks(TASK_LEN * size));
     let defects = parallel::map(tasks.enumerate(), |(task, (points, bytes))| {
-        for (place, bytes) in bytes.chunks(size).enumerate() {
+        for (index, bytes) in bytes.chunks(size).enumerate() {
             match from_zkey(bytes, required != Required::Anywhere) {
-                Ok(point) => points[place] = point,
-                Err(defect) => return Some((task * TASK_LEN + place, defect)),
+                Ok(point) => points[index] = point,
+                Err(defect) => return Some((task * TASK_LEN + index, defect)),
             }
         }
         None
     });
     let mut found = defects.flatten().next();
-    let valid = &points[..found.map_or(points.len(), |(place, _)| place)];
+    let valid = &points[..found.map_or(points.len(), |(index, _)| index)];
     if required == Required::InSubgroup && !are_in_subgroup::<C>(valid) {
-        found = first_outside::<C>(valid).map(|place| (place, OUTSIDE_SUBGROUP)).or(found);
+        found = first_outside::<C>(valid).map(|index| (index, OUTSIDE_SUBGROUP)).or(found);
     }
-    found.map_or(Ok(points), |(place, defect)| Err(PointError::Point { place, defect }))
+    found.map_or(Ok(points), |(index, defect)| Err(PointError::Point { index, defect }))
 }
 
 /// Whether all these points of the curve are in the subgroup of prime order.
@@ -94,7 +94,7 @@ pub fn are_in_subgroup<C: ArkBridge>(points: &[C::Point]) -> bool {
     if <C::Point as AffineRepr>::Config::cofactor_is_one() {
         return true;
     }
-    let point = |place: usize| C::coordinates_from_ark(&points[place]);
+    let point = |index: usize| C::coordinates_from_ark(&points[index]);
     let few = match points.len() {
         // A browser checks only the verifying key, and need not download the code for sums.
         len if len < CHECKED_TOGETHER_MIN || cfg!(target_arch = "wasm32") => {
@@ -116,7 +116,7 @@ pub fn are_checked_by_windows<C: ArkBridge>() -> bool {
 }
 
 pub fn is_each_in_subgroup<C: ArkBridge>(points: &[Affine<C::Field>]) -> bool {
-    parallel::map(points.iter(), |it| it.is_infinity() || C::is_in_subgroup(&C::point(it)))
+    parallel::map(points.iter(), |other| other.is_infinity() || C::is_in_subgroup(&C::point(other)))
         .all(|is_inside| is_inside)
 }
 
@@ -150,12 +150,13 @@ pub fn change_section<C: ArkBridge, X: From<LoadError>>(
     mut take: impl FnMut(usize, &mut [C::Point]) -> Result<(), X>,
 ) -> Result<(), X> {
     let required = checks.into();
-    let (count, chunk) = (section.left() as usize / <C::Point as Point>::BYTES, chunk_len());
+    let count = section.left() as usize / <C::Point as Point>::BYTES;
+    let chunk = chunk_len();
     for first in (0..count).step_by(chunk) {
         let points = read_chunk::<C>(&mut section, chunk.min(count - first), required);
         let mut points = points.map_err(|error| match error {
             PointError::File(error) => error.into(),
-            PointError::Point { place, defect } => refusal(section.number(), first + place, defect),
+            PointError::Point { index, defect } => refusal(section.number(), first + index, defect),
         })?;
         take(first, &mut points)?;
     }
@@ -169,9 +170,9 @@ pub(crate) fn read_unchecked<C: ArkBridge>(
     mut take: impl FnMut(usize, &Affine<C::Field>, &[u8]),
 ) -> Result<(), LoadError> {
     let number = section.number();
-    read_encoded::<C::Point>(section, |place, bytes| {
-        let point = from_zkey(bytes, false).map_err(|defect| refusal(number, place, defect))?;
-        take(place, &C::coordinates_from_ark(&point), bytes);
+    read_encoded::<C::Point>(section, |index, bytes| {
+        let point = from_zkey(bytes, false).map_err(|defect| refusal(number, index, defect))?;
+        take(index, &C::coordinates_from_ark(&point), bytes);
         Ok(())
     })
 }
@@ -181,12 +182,12 @@ pub(crate) fn read_finite<C: ArkBridge>(
     section: Section<'_, impl Read>,
     points: &mut BasesBuilder<C>,
 ) -> Result<Vec<u32>, LoadError> {
-    let mut places = Vec::with_capacity(section.left() as usize / <C::Point as Point>::BYTES);
-    read_unchecked::<C>(section, |place, point, _| {
-        places.push(place as u32);
+    let mut indices = Vec::with_capacity(section.left() as usize / <C::Point as Point>::BYTES);
+    read_unchecked::<C>(section, |index, point, _| {
+        indices.push(index as u32);
         points.push(point);
     })?;
-    Ok(places)
+    Ok(indices)
 }
 
 /// The number of points of a list that are not at infinity.
@@ -209,23 +210,23 @@ fn read_encoded<P: Point>(
     for first in (0..count).step_by(CACHED_LEN) {
         let chunk = &mut buffer[..CACHED_LEN.min(count - first) * P::BYTES];
         section.fill(chunk)?;
-        for (place, bytes) in (first..).zip(chunk.chunks_exact(P::BYTES)) {
+        for (index, bytes) in (first..).zip(chunk.chunks_exact(P::BYTES)) {
             if bytes.iter().fold(0, |all, byte| all | byte) != 0 {
-                take(place, bytes)?;
+                take(index, bytes)?;
             }
         }
     }
     Ok(())
 }
 
-pub fn refusal(section: u32, place: usize, defect: &'static str) -> LoadError {
-    LoadError::Point { point: format!("number {place} of section {section}"), defect }
+pub fn refusal(section: u32, index: usize, defect: &'static str) -> LoadError {
+    LoadError::Point { point: format!("number {index} of section {section}"), defect }
 }
 
 /// The sum of a chunk of points times their scalars. It takes one scalar for each point.
 pub fn msm<C: ArkBridge>(points: &[C::Point], scalars: impl Iterator<Item = Integer>) -> C::Point {
-    let (mut bases, mut used) =
-        (BasesBuilder::<C>::new(points.len(), Instructions::Best), Vec::new());
+    let mut bases = BasesBuilder::<C>::new(points.len(), Instructions::Best);
+    let mut used = Vec::new();
     for (point, scalar) in points.iter().zip(scalars).filter(|(point, _)| !point.is_zero()) {
         bases.push(&C::coordinates_from_ark(point));
         used.push(scalar);

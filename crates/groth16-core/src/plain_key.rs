@@ -105,7 +105,7 @@ impl<'a> PlainKey<'a> {
             quotient: prepared.map_or(Quotient::OnCoset, |prepared| Quotient::Derivative {
                 without_constants: prepared.constants,
             }),
-            position: Box::new(|row| domain.leaf_of(domain.place_of_row(row))),
+            position: Box::new(|row| domain.leaf_of(domain.index_of_row(row))),
             coefficients: Box::new(move || constraints.coefficients().iter().map(encode).collect()),
             queries: [
                 PlainQuery::new(&key.a, Group::G1, wires, of_rows),

@@ -267,15 +267,15 @@ pub(crate) fn from_arkworks<A: Point>(curve: Curve, encoded: &[u8]) -> Result<A,
     let size = A::BaseField::BYTES;
     let mut bytes = encoded.to_vec();
     // BN254 is little-endian with flags at the end. BLS12-381 is big-endian with flags in front.
-    let (place, all_flags, greater) = match curve {
+    let (index, all_flags, greater) = match curve {
         Curve::Bn254 => (bytes.len() - 1, 0xc0, 0x80),
         Curve::Bls12_381 => {
             bytes.chunks_mut(size).for_each(<[u8]>::reverse);
             (size - 1, 0xe0, 0x20)
         }
     };
-    let flags = bytes[place] & all_flags;
-    bytes[place] ^= flags;
+    let flags = bytes[index] & all_flags;
+    bytes[index] ^= flags;
     let (x, y) = bytes.split_at(size);
     let x = A::BaseField::from_le(x).ok_or(NOT_CANONICAL)?;
     if flags & AT_INFINITY != 0 {
@@ -338,9 +338,9 @@ pub(crate) fn to_g1<A: Point>(point: &A) -> G1Point {
 
 pub fn to_g2<A: Point>(point: &A) -> G2Point {
     let bytes = to_be(point);
-    let number = |place: usize| {
+    let number = |index: usize| {
         let length = bytes.len() / 4;
-        bytes[place * length..(place + 1) * length].to_vec()
+        bytes[index * length..(index + 1) * length].to_vec()
     };
     G2Point { x: [number(1), number(0)], y: [number(3), number(2)] }
 }

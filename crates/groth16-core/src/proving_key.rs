@@ -161,7 +161,8 @@ impl<G: Groups, R: QapReduction<Fr = G::Fr>> ProvingKey<G, R> {
         let Job { within, shortcuts, stop, clock } = job;
         let Shortcuts { defers_check, merges_equal_values: merges } = shortcuts;
         check(stop)?;
-        let (reduction, queries) = (&self.reduction, self.queries_within(within));
+        let reduction = &self.reduction;
+        let queries = self.queries_within(within);
         let mut times = PhaseTimes::default();
         let evaluations =
             timed(clock, &mut times.products, || reduction.evaluate(witness, defers_check));
@@ -199,7 +200,9 @@ impl<G: Groups, R: QapReduction<Fr = G::Fr>> ProvingKey<G, R> {
     /// The points with the current tables, or without tables if a proof with them could take more
     /// than `within`.
     fn queries_within(&self, within: &MemoryBound) -> Queries<'_, G> {
-        let (a, b, c) = (&self.a.bases, &self.b.bases, &self.c.bases);
+        let a = &self.a.bases;
+        let b = &self.b.bases;
+        let c = &self.c.bases;
         let queries = Queries { a: a.snapshot(), b: b.snapshot(), c: c.snapshot() };
         if *within == MemoryBound::ANY || within.covers(&self.bound_with(&queries)) {
             return queries;
@@ -228,7 +231,8 @@ pub(crate) fn phases(
     [a, b, c]: [MemoryBound; 3],
 ) -> [MemoryBound; 4] {
     let bytes = |whole: u64| MemoryBound { whole, each_thread: 0 };
-    let (none, c) = (bytes(0), bytes(scalars) + c);
+    let none = bytes(0);
+    let c = bytes(scalars) + c;
     let phases = if domain > OVERLAPPING_DOMAIN_MAX {
         [bytes(ntt), c, b, a]
     } else {

@@ -188,7 +188,7 @@ fn read_l_and_h<E: Engine>(
     let first = points.len();
     points.append_infinite(domain.size());
     read_unchecked::<E::Group1>(file.part(Part::H)?, |odd_root, point, _| {
-        points.set([odd_root, odd_root + 8].map(|it| first + domain.place_of(it)), point);
+        points.set([odd_root, odd_root + 8].map(|root| first + domain.index_of(root)), point);
     })?;
     Ok(Query { wires, bases: points.finish() })
 }

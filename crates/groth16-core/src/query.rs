@@ -59,7 +59,8 @@ impl<C: MsmCurve> Query<C> {
         rest: &[Integer],
         merges_equal_values: bool,
     ) -> C::Affine {
-        let (Wires { run, listed, .. }, sums) = (&self.wires, &self.wires.sums::<F::Prime>(values));
+        let Wires { run, listed, .. } = &self.wires;
+        let sums = &self.wires.sums::<F::Prime>(values);
         bases.msm_view(&ScalarView {
             values,
             sums,
@@ -77,7 +78,8 @@ impl<C: MsmCurve> Query<C> {
 
     /// Bytes without the tables, and bytes of the tables.
     pub(crate) fn bytes(&self) -> (u64, u64) {
-        let (Wires { listed, summands, .. }, (points, tables)) = (&self.wires, self.bases.bytes());
+        let Wires { listed, summands, .. } = &self.wires;
+        let (points, tables) = self.bases.bytes();
         (points + (size_of_val(&listed[..]) + size_of_val(&summands[..])) as u64, tables)
     }
 }
@@ -97,8 +99,8 @@ impl Wires {
     ) -> Result<Self, LoadError> {
         let count = section.left() as usize / <C::Point as Point>::BYTES;
         let mut wires = WiresBuilder::new(first..first + count);
-        read_unchecked::<C>(section, |place, point, bytes| {
-            wires.push(first + place, point, bytes, points);
+        read_unchecked::<C>(section, |index, point, bytes| {
+            wires.push(first + index, point, bytes, points);
         })?;
         Ok(wires.finish())
     }
@@ -135,7 +137,8 @@ impl Wires {
         let element = |bytes: &[u8; 32]| F::from_words(integer_from_bytes(bytes));
         let mut sums = Wiped::blanks([0; 32], self.sums as usize);
         for Summand { sum, wire, is_negative } in &self.summands {
-            let (sum, value) = (&mut sums[*sum as usize], element(&values[*wire as usize]));
+            let sum = &mut sums[*sum as usize];
+            let value = element(&values[*wire as usize]);
             let total = BaseField::add(&element(sum), &value.negated_if(*is_negative));
             *sum = integer_to_bytes(&total.words());
         }
@@ -199,19 +202,19 @@ impl Seen {
     }
 
     /// The set and the tag. No tag is that of an unused entry.
-    fn place(&self, hash: u64) -> (usize, u32) {
+    fn index(&self, hash: u64) -> (usize, u32) {
         (hash as usize & (self.0.len() - 1), (hash >> 32) as u32 | 1)
     }
 
     #[inline]
     fn get(&self, hash: u64) -> Option<usize> {
-        let (set, tag) = self.place(hash);
+        let (set, tag) = self.index(hash);
         self.0[set].iter().find(|entry| entry.0 == tag).map(|entry| entry.1 as usize)
     }
 
     #[inline]
     fn insert(&mut self, hash: u64, number: usize) {
-        let (set, tag) = self.place(hash);
+        let (set, tag) = self.index(hash);
         let [a, b, c, _] = self.0[set];
         self.0[set] = [(tag, number as u32), a, b, c];
     }

@@ -168,10 +168,12 @@ impl<F: Element + PrimeField> Scalars<F> {
             secret[0] = nonzero(rng);
             secret[1] = secret[0].pow([len as u64]);
         }
-        let [alpha, beta, _, delta] = [0, 1, 2, 3].map(|place| trapdoor[place]);
+        let [alpha, beta, _, delta] = [0, 1, 2, 3].map(|index| trapdoor[index]);
         // No inverse is of 0, as the secrets are not 0.
         let inverse = |value: F| value.inverse().unwrap_or(F::ZERO);
-        let (tau, power, from_delta) = (secret[0], secret[1], inverse(delta));
+        let tau = secret[0];
+        let power = secret[1];
+        let from_delta = inverse(delta);
         let of_len = inverse(F::from(len as u64));
         // L_j(τ) = (τ^n − 1) / n · ω^j / (τ − ω^j) for the n-th roots. For the odd ones among the
         // 2n-th roots, it is (τ^2n − 1) / 2n · ψ^(2i + 1) / (τ − ψ^(2i + 1)).
@@ -186,8 +188,8 @@ impl<F: Element + PrimeField> Scalars<F> {
             sums
         };
         let private = constraints.public_signals() + 1;
-        let (ic, l) =
-            (combined(0..private, F::ONE), combined(private..constraints.wires(), from_delta));
+        let ic = combined(0..private, F::ONE);
+        let l = combined(private..constraints.wires(), from_delta);
         Self { trapdoor, ic, a, b, l, h }
     }
 }

@@ -68,7 +68,10 @@ pub trait Shard {
 pub fn empty<E: Engine>(header: ZkeyHeader) -> Result<Box<dyn Shard>, LoadError> {
     check_size::<E>(&header)?;
     let (domain, entries, constraints) = Default::default();
-    let (a, b, l, h) = (List::EMPTY, List::EMPTY, List::EMPTY, List::EMPTY);
+    let a = List::EMPTY;
+    let b = List::EMPTY;
+    let l = List::EMPTY;
+    let h = List::EMPTY;
     Ok(Box::new(OnCurve::<E> { header, domain, entries, constraints, a, b, l, h }))
 }
 
@@ -120,7 +123,8 @@ impl<E: Engine> Shard for OnCurve<E> {
     }
 
     fn evaluate(&self, witness: &Witness) -> Option<[Values; 3]> {
-        let (constraints, domain) = (self.constraints.as_ref()?, self.domain()?);
+        let constraints = self.constraints.as_ref()?;
+        let domain = self.domain()?;
         let rows = constraints.unchecked_rows(domain, witness.values(), [false; 2]);
         Some(rows.map(|rows| to_values(rows.iter())))
     }
@@ -128,7 +132,7 @@ impl<E: Engine> Shard for OnCurve<E> {
     fn extend(&self, values: Values) -> Option<Values> {
         let domain = self.domain().filter(|domain| domain.size() == values.len())?;
         let extended = domain.coset_extension(&to_scalars(values));
-        Some(to_values((0..domain.size()).map(|odd_root| &extended[domain.place_of(odd_root)])))
+        Some(to_values((0..domain.size()).map(|odd_root| &extended[domain.index_of(odd_root)])))
     }
 
     fn multiply_wires(&self, witness: &[[u8; 32]]) -> Option<PartialSums> {

@@ -312,7 +312,7 @@ impl Verifier {
                 delta1: E::G1Affine::zero(),
                 delta2: finite("delta", from_g2(&points.delta))?,
                 ic: ic
-                    .map(|(place, point)| named(&format!("ic[{place}]"), from_g1(point)))
+                    .map(|(index, point)| named(&format!("ic[{index}]"), from_g1(point)))
                     .collect::<Result<_, _>>()?,
             };
             check_key(&key, test_keys)?;
@@ -413,7 +413,8 @@ impl Verifier {
         claims: &[Claim<'_>],
         rng: &mut impl CryptoRng,
     ) -> Vec<Result<bool, VerifyError>> {
-        let (mut readable, mut verdicts) = (Vec::new(), Vec::with_capacity(claims.len()));
+        let mut readable = Vec::new();
+        let mut verdicts = Vec::with_capacity(claims.len());
         for claim in claims {
             verdicts.push(self.claim::<E>(claim).map(|claim| {
                 readable.push(claim);
@@ -433,7 +434,8 @@ impl Verifier {
     ) -> Result<(curves::Proof<E>, Vec<E::ScalarField>), VerifyError> {
         let other = VerifyError::Curve { proof: proof.curve(), key: self.curve() };
         let points = E::own(&proof.points).ok_or(other)?;
-        let (expected, got) = (self.public_signals(), signals.len());
+        let expected = self.public_signals();
+        let got = signals.len();
         if expected != got {
             return Err(VerifyError::SignalCount { expected, got });
         }
@@ -460,7 +462,8 @@ impl fmt::Debug for Verifier {
 }
 
 fn write<E: Engine>(key: &VerifyingKey<E>) -> Vec<u8> {
-    let (curve, mut bytes) = (E::CURVE, Vec::new());
+    let curve = E::CURVE;
+    let mut bytes = Vec::new();
     write_uncompressed(curve, &key.alpha1, &mut bytes);
     write_uncompressed(curve, &key.beta1, &mut bytes);
     write_uncompressed(curve, &key.beta2, &mut bytes);
@@ -474,7 +477,8 @@ fn write<E: Engine>(key: &VerifyingKey<E>) -> Vec<u8> {
 
 fn read<E: Engine>(mut bytes: &[u8], test_keys: TestKeys) -> Result<VerifyingKey<E>, LoadError> {
     let length = LoadError::KeyLength { got: bytes.len() };
-    let (g1, g2) = (E::G1Affine::BYTES, E::G2Affine::BYTES);
+    let g1 = E::G1Affine::BYTES;
+    let g2 = E::G2Affine::BYTES;
     let fixed_len = 3 * (g1 + g2);
     let Some((count, ic)) = bytes.get(fixed_len..).and_then(|rest| rest.split_first_chunk::<4>())
     else {
@@ -489,14 +493,10 @@ fn read<E: Engine>(mut bytes: &[u8], test_keys: TestKeys) -> Result<VerifyingKey
         let point = point.to_owned();
         move |defect| LoadError::Point { point, defect }
     };
-    let (alpha1, beta1) = (
-        finite("alpha_g1", read_uncompressed(curve, &mut bytes))?,
-        read_uncompressed::<E::G1Affine>(curve, &mut bytes).map_err(error("beta_g1"))?,
-    );
-    let (beta2, gamma2) = (
-        finite("beta_g2", read_uncompressed(curve, &mut bytes))?,
-        finite("gamma_g2", read_uncompressed(curve, &mut bytes))?,
-    );
+    let alpha1 = finite("alpha_g1", read_uncompressed(curve, &mut bytes))?;
+    let beta1 = read_uncompressed::<E::G1Affine>(curve, &mut bytes).map_err(error("beta_g1"))?;
+    let beta2 = finite("beta_g2", read_uncompressed(curve, &mut bytes))?;
+    let gamma2 = finite("gamma_g2", read_uncompressed(curve, &mut bytes))?;
     let delta1 = read_uncompressed::<E::G1Affine>(curve, &mut bytes).map_err(error("delta_g1"))?;
     let delta2 = finite("delta_g2", read_uncompressed(curve, &mut bytes))?;
     // Verification needs neither. Both are unknown in a key that came as `KeyPoints`.
@@ -507,7 +507,7 @@ fn read<E: Engine>(mut bytes: &[u8], test_keys: TestKeys) -> Result<VerifyingKey
     }
     bytes = &bytes[4..];
     let ic = (0..count)
-        .map(|place| named(&format!("ic[{place}]"), read_uncompressed(curve, &mut bytes)));
+        .map(|index| named(&format!("ic[{index}]"), read_uncompressed(curve, &mut bytes)));
     let ic = ic.collect::<Result<_, _>>()?;
     let key = VerifyingKey { alpha1, beta1, beta2, gamma2, delta1, delta2, ic };
     check_key(&key, test_keys)?;

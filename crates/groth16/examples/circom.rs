@@ -23,7 +23,8 @@ fn main() -> Result<(), Box<dyn Error>> {
     };
     let r1cs = timed("read the constraints", || R1cs::read(File::open(r1cs)?))?;
     let [witness, instructions @ ..] = witness else {
-        let (file, progress) = (BufWriter::new(File::create(key)?), KeygenProgress::default());
+        let file = BufWriter::new(File::create(key)?);
+        let progress = KeygenProgress::default();
         let make = || generate(&r1cs, file, &mut UnwrapErr(SysRng), &progress, &Stop::new());
         return Ok(timed("make a key", make)?);
     };
@@ -50,7 +51,8 @@ fn main() -> Result<(), Box<dyn Error>> {
         let (proof, times) = timed("prove", prove)?;
         println!("  {} bytes, {times:?}", proof.as_bytes().len());
     }
-    let (bound, threads) = (prover.proof_bound(), rayon::current_num_threads());
+    let bound = prover.proof_bound();
+    let threads = rayon::current_num_threads();
     let megabytes = [prover.key_bytes(), bound.on(threads), estimate].map(|bytes| bytes >> 20);
     println!(
         "key {} MiB, proof {} MiB, estimated {} MiB",
@@ -61,7 +63,8 @@ fn main() -> Result<(), Box<dyn Error>> {
 
 /// Prints the time that passed, and the time that all threads took.
 fn timed<T>(what: &str, work: impl FnOnce() -> T) -> T {
-    let (begin, used) = (Instant::now(), processor_time());
+    let begin = Instant::now();
+    let used = processor_time();
     let result = work();
     let used = processor_time() - used;
     println!("{what}: {} ms, {used} ms of processor time", begin.elapsed().as_millis());

@@ -14,7 +14,8 @@ fn main() -> Result<(), Box<dyn Error>> {
         return Err("expected the files of the constraints, the powers of tau and the key".into());
     };
     let r1cs = R1cs::read(BufReader::new(File::open(r1cs)?))?;
-    let (ptau, key) = (Ptau::open(File::open(ptau)?)?, Zkey::open(File::open(zkey)?)?);
+    let ptau = Ptau::open(File::open(ptau)?)?;
+    let key = Zkey::open(File::open(zkey)?)?;
     let setup = verify_setup(&r1cs, ptau, key)?;
     println!("circuit {}", hex::encode(setup.circuit_hash));
     for contribution in setup.contributions {

@@ -17,9 +17,13 @@ type Number = [i64; 5];
 /// `numerator / element` modulo the prime, or zero for zero. The numerator is below the prime.
 /// The function ends for any element.
 pub fn divide(numerator: &[u64; 4], element: &[u64; 4], prime: &[u64; 4]) -> [u64; 4] {
-    let (p, cancelling) = (number(prime), negated_inverse(prime[0]).cast_signed());
+    let p = number(prime);
+    let cancelling = negated_inverse(prime[0]).cast_signed();
     // d · element = f · numerator and e · element = g · numerator, modulo the prime.
-    let (mut f, mut g, mut d, mut e) = (p, number(element), [0; 5], number(numerator));
+    let mut f = p;
+    let mut g = number(element);
+    let mut d = [0; 5];
+    let mut e = number(numerator);
     let mut delta = 1;
     while g != [0; 5] {
         let rows = steps(&mut delta, f[0], g[0]);
@@ -67,7 +71,8 @@ fn divided<const N: usize>(terms: [(i64, &Number); N]) -> Number {
     let column = |limb: usize| -> i128 {
         terms.iter().map(|(factor, number)| i128::from(*factor) * i128::from(number[limb])).sum()
     };
-    let (mut result, mut carry) = ([0; 5], column(0) >> BITS);
+    let mut result = [0; 5];
+    let mut carry = column(0) >> BITS;
     for limb in 1..5 {
         carry += column(limb);
         result[limb - 1] = carry as i64 & MASK;
@@ -79,7 +84,9 @@ fn divided<const N: usize>(terms: [(i64, &Number); N]) -> Number {
 
 /// The matrix of the next 62 steps, times 2^62. `f` is odd.
 fn steps(delta: &mut i64, mut f: i64, mut g: i64) -> [[i64; 2]; 2] {
-    let (mut of_f, mut of_g, mut left) = ([1i64, 0], [0i64, 1], BITS);
+    let mut of_f = [1i64, 0];
+    let mut of_g = [0i64, 1];
+    let mut left = BITS;
     loop {
         let zeros = (g | 1 << left).trailing_zeros();
         (g, of_f) = (g >> zeros, of_f.map(|entry| entry << zeros));

@@ -127,7 +127,8 @@ impl Console {
         if self.is_of_function() {
             return work(None);
         }
-        let (began, waiting) = (Instant::now(), Waiting::new(name));
+        let began = Instant::now();
+        let waiting = Waiting::new(name);
         let is_shown = waiting.is_shown();
         let is_displaced = self.is_displaced.get();
         let result = work(Some(&mut |line: &str| log(line, is_shown, is_displaced)));

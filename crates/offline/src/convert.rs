@@ -3,20 +3,20 @@
 use super::ConvertArgs;
 use super::console::{Console, say};
 use super::files::{open, open_key};
-use crate::Verdict;
+use crate::ExitStatus;
 use crate::draft::{Draft, Readers};
-use crate::output_file::check_place_for_key;
-use crate::place::Target;
+use crate::location::Target;
+use crate::output_file::check_destination_for_key;
 use crate::test_keys::admit;
 use anyhow::{Context as _, anyhow};
 use std::path::Path;
 use zkpnet_circom::ArkworksKey;
 use zkpnet_groth16::circom::{ConvertError, convert_arkworks};
 
-pub(super) fn convert_key(args: &ConvertArgs, console: &Console) -> anyhow::Result<Verdict> {
+pub(super) fn convert_key(args: &ConvertArgs, console: &Console) -> anyhow::Result<ExitStatus> {
     let ConvertArgs { arkzkey, zkey, overwrite, test_keys } = args;
     let mut old = open("zkey", &arkzkey.into(), ArkworksKey::open)?;
-    check_place_for_key(&Target::Path(zkey))?;
+    check_destination_for_key(&Target::Path(zkey))?;
     overwrite.check(zkey, || recorded_ceremony(zkey))?;
     super::instructions::choose(console)?;
     let failed = || format!("cannot write {}", zkey.display());
@@ -38,7 +38,7 @@ pub(super) fn convert_key(args: &ConvertArgs, console: &Console) -> anyhow::Resu
     draft.publish().with_context(failed)?;
     let trust = "Keys of arkworks record no ceremony, so you must trust whoever made this one.";
     say("INFO", &format!("Wrote {}, with the same verification key. {trust}", zkey.display()));
-    Ok(Verdict::Done)
+    Ok(ExitStatus::Done)
 }
 
 /// The file may be the `.zkey` that the key of arkworks came from. Only that shows the ceremony.

@@ -92,7 +92,12 @@ impl Draft {
             return Self::in_folder(&folder, &target, readers, false);
         };
         let access = File::open(model).and_then(|file| zkpnet_system::access(&file));
-        match Self::in_folder(&folder, &target, readers, access.is_ok_and(|it| it.is_private)) {
+        match Self::in_folder(
+            &folder,
+            &target,
+            readers,
+            access.is_ok_and(|access| access.is_private),
+        ) {
             Ok(draft) => {
                 inherit_access(&draft.file, &old, readers == Readers::Owner);
                 Ok(draft)
@@ -142,10 +147,10 @@ impl Draft {
         }
         self.file.rewind()?;
         let mut new = BufReader::with_capacity(1 << 18, &self.file);
-        while let piece @ [_, ..] = new.fill_buf()? {
-            let mut found = vec![0; piece.len()];
+        while let chunk @ [_, ..] = new.fill_buf()? {
+            let mut found = vec![0; chunk.len()];
             old.read_exact(&mut found)?;
-            if found != piece {
+            if found != chunk {
                 return Ok(Some(OTHER_CONTENTS));
             }
             new.consume(found.len());

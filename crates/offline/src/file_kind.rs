@@ -77,9 +77,11 @@ impl FileKind {
     /// This includes what snarkjs writes for its other protocols, under the same names.
     fn begins_with(self, text: &str) -> bool {
         let members = members_of(text);
-        let has = |names: &[&str]| names.iter().all(|name| members.iter().any(|it| it == name));
+        let has =
+            |names: &[&str]| names.iter().all(|name| members.iter().any(|member| member == name));
         // The inputs of a circuit that verifies proofs can have some of these members.
-        let has_only = |names: &[&str]| members.iter().all(|it| names.contains(&it.as_str()));
+        let has_only =
+            |names: &[&str]| members.iter().all(|member| names.contains(&member.as_str()));
         match self {
             Self::Witness => false,
             Self::Proof => {
@@ -103,7 +105,9 @@ impl FileKind {
 pub(crate) fn circuit_file_at(path: &Path) -> Option<&'static str> {
     let head = head_of(path, 10).ok().filter(|head| !head.is_empty())?;
     let binary = BINARY_KINDS.into_iter().find(|(magic, _)| head.starts_with(magic));
-    let text = TEXT_KINDS.into_iter().find(|kind| path.extension().is_some_and(|it| it == *kind));
+    let text = TEXT_KINDS
+        .into_iter()
+        .find(|kind| path.extension().is_some_and(|extension| extension == *kind));
     binary.map(|(_, kind)| kind).or(text)
 }
 

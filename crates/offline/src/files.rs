@@ -2,8 +2,8 @@
 
 use super::console::Console;
 use crate::code::Coded;
+use crate::location::{Input, Target};
 use crate::output_file::write_large_file;
-use crate::place::{Input, Target};
 use anyhow::anyhow;
 use zkpnet_circom::{FormatError, Ptau, R1csFile, Zkey};
 use zkpnet_groth16::circom::steps::{Output, Step, StepError};
@@ -63,11 +63,11 @@ pub(super) fn write_step<T>(
     console: &Console,
     work: impl FnOnce(Step<'_>, &mut dyn Output) -> Result<T, StepError>,
 ) -> anyhow::Result<T> {
-    let place = to.to_string();
+    let location = to.to_string();
     write_large_file(to, console, |file| {
         let made = console.long_step(name, |progress, stop| work(Step::new(progress, stop), file));
         made.map_err(|error| match error {
-            StepError::Output(cause) => anyhow!("cannot write {place}: {cause}"),
+            StepError::Output(cause) => anyhow!("cannot write {location}: {cause}"),
             other => other.into(),
         })
     })

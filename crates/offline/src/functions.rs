@@ -11,10 +11,10 @@ use crate::code::{code_of, is_of_ceremony};
 use crate::console::Console;
 pub use crate::console::Line;
 pub use crate::contents::Kind;
-pub use crate::place::Input;
-use crate::place::Target;
+pub use crate::location::Input;
+use crate::location::Target;
 use crate::print::in_words;
-use crate::{Verdict, contents, wtns, zkey};
+use crate::{ExitStatus, contents, wtns, zkey};
 use std::fmt::Display;
 use std::ops::RangeInclusive;
 use std::path::Path;
@@ -193,7 +193,7 @@ impl Call {
 
     pub fn check_witness(self, r1cs: &Input, witness: &Input) -> Outcome {
         let checked = wtns::check(r1cs, witness, &self.console);
-        let is_done = matches!(checked, Ok(Verdict::Done));
+        let is_done = matches!(checked, Ok(ExitStatus::Done));
         Ok(Report { is_done, ..self.report(checked.map(no_hash), is_unsuitable)? })
     }
 

@@ -10,7 +10,7 @@ use crate::file_kind::FileKind;
 use crate::output_file::{check_outputs, write_files};
 use crate::test_keys::{self, TestKeyOption};
 use crate::typed_file::{read_inputs, read_json};
-use crate::{Verdict, in_words};
+use crate::{ExitStatus, in_words};
 use anyhow::{Context as _, anyhow};
 use std::mem::ManuallyDrop;
 use std::path::Path;
@@ -28,13 +28,13 @@ impl ProofFiles {
         write_files(&files, Readers::Anyone)
     }
 
-    fn write_for_snarkjs(&self, proof: &Proof) -> anyhow::Result<Verdict> {
+    fn write_for_snarkjs(&self, proof: &Proof) -> anyhow::Result<ExitStatus> {
         self.write(&proof.to_json(), &proof.public_json())?;
-        Ok(Verdict::Done)
+        Ok(ExitStatus::Done)
     }
 }
 
-pub(super) fn full_prove(args: &FullProveArgs, console: &Console) -> anyhow::Result<Verdict> {
+pub(super) fn full_prove(args: &FullProveArgs, console: &Console) -> anyhow::Result<ExitStatus> {
     args.out.check(&[&args.input, &args.wasm, &args.zkey], console)?;
     let mut inputs = read_inputs(&args.input, u64::MAX)?;
     let prover = load(Some(&args.wasm), &args.zkey, args.test_keys, console)?;
@@ -43,7 +43,7 @@ pub(super) fn full_prove(args: &FullProveArgs, console: &Console) -> anyhow::Res
     args.out.write_for_snarkjs(&proved.with_context(|| no_proof_for(&args.input))?)
 }
 
-pub(super) fn prove(args: &ProveArgs, console: &Console) -> anyhow::Result<Verdict> {
+pub(super) fn prove(args: &ProveArgs, console: &Console) -> anyhow::Result<ExitStatus> {
     args.out.write_for_snarkjs(&prove_witness(args, console)?)
 }
 
@@ -107,18 +107,18 @@ fn run(prover: &Circuit, inputs: &[u8], console: &Console) -> anyhow::Result<Pro
     Ok(proof)
 }
 
-pub(super) fn verify(args: &VerifyArgs, console: &Console) -> anyhow::Result<Verdict> {
+pub(super) fn verify(args: &VerifyArgs, console: &Console) -> anyhow::Result<ExitStatus> {
     let began = Instant::now();
     let refusal = refusal(args)?;
     console.took("verifying", began.elapsed());
     Ok(match refusal {
         None => {
             say("INFO", "OK!");
-            Verdict::Done
+            ExitStatus::Done
         }
         Some(reason) => {
             say("ERROR", &format!("Invalid proof: {reason}"));
-            Verdict::No
+            ExitStatus::No
         }
     })
 }

@@ -18,8 +18,8 @@ mod files;
 pub mod functions;
 mod groth16;
 mod instructions;
+mod location;
 pub mod output_file;
-mod place;
 mod prepare;
 pub mod print;
 pub mod program;
@@ -74,7 +74,7 @@ fn is_snarkjs() -> bool {
 
 /// The result of a command that ran, and its exit code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Verdict {
+pub enum ExitStatus {
     Done = 0,
     No = 1,
     NoAnswer = 3,
@@ -374,22 +374,22 @@ enum R1csCommand {
     Export(contents::ConstraintsExport),
 }
 
-pub fn run_powers(args: &PowersArgs) -> Verdict {
+pub fn run_powers(args: &PowersArgs) -> ExitStatus {
     verdict(args.run())
 }
 
 impl PowersArgs {
-    fn run(&self) -> anyhow::Result<Verdict> {
+    fn run(&self) -> anyhow::Result<ExitStatus> {
         done(ceremony::powers::run(&self.command, &Console::new(self.verbosity.verbose)))
     }
 }
 
-pub fn run_r1cs(args: &R1csArgs) -> Verdict {
+pub fn run_r1cs(args: &R1csArgs) -> ExitStatus {
     verdict(args.run())
 }
 
 impl R1csArgs {
-    fn run(&self) -> anyhow::Result<Verdict> {
+    fn run(&self) -> anyhow::Result<ExitStatus> {
         let console = Console::new(self.verbosity.verbose);
         match &self.command {
             R1csCommand::Info(args) => args.run(&console),
@@ -399,12 +399,12 @@ impl R1csArgs {
     }
 }
 
-pub fn run_groth16(args: &Groth16Args) -> Verdict {
+pub fn run_groth16(args: &Groth16Args) -> ExitStatus {
     verdict(args.run())
 }
 
 impl Groth16Args {
-    fn run(&self) -> anyhow::Result<Verdict> {
+    fn run(&self) -> anyhow::Result<ExitStatus> {
         system::keep_secrets_out_of_dumps()?;
         let console = Console::new(self.verbosity.verbose);
         match &self.command {
@@ -416,12 +416,12 @@ impl Groth16Args {
     }
 }
 
-pub fn run_wtns(args: &WtnsArgs) -> Verdict {
+pub fn run_wtns(args: &WtnsArgs) -> ExitStatus {
     verdict(args.run())
 }
 
 impl WtnsArgs {
-    fn run(&self) -> anyhow::Result<Verdict> {
+    fn run(&self) -> anyhow::Result<ExitStatus> {
         system::keep_secrets_out_of_dumps()?;
         let console = Console::new(self.verbosity.verbose);
         match &self.command {
@@ -436,12 +436,12 @@ impl WtnsArgs {
     }
 }
 
-pub fn run_zkey(args: &ZkeyArgs) -> Verdict {
+pub fn run_zkey(args: &ZkeyArgs) -> ExitStatus {
     verdict(args.run())
 }
 
 impl ZkeyArgs {
-    fn run(&self) -> anyhow::Result<Verdict> {
+    fn run(&self) -> anyhow::Result<ExitStatus> {
         let console = Console::new(self.verbosity.verbose);
         match &self.command {
             ZkeyCommand::Contribute(args) => done(args.run(&console)),
@@ -463,8 +463,8 @@ impl ZkeyArgs {
 }
 
 /// The verdict of a command that either succeeds or fails.
-fn done<T>(result: anyhow::Result<T>) -> anyhow::Result<Verdict> {
-    result.map(|_| Verdict::Done)
+fn done<T>(result: anyhow::Result<T>) -> anyhow::Result<ExitStatus> {
+    result.map(|_| ExitStatus::Done)
 }
 
 /// A command line for hints and examples. It names the program that the user has.
@@ -477,10 +477,10 @@ fn line(arguments: &str) -> String {
 }
 
 /// snarkjs has one exit code for all failures.
-fn verdict(result: anyhow::Result<Verdict>) -> Verdict {
+fn verdict(result: anyhow::Result<ExitStatus>) -> ExitStatus {
     result.unwrap_or_else(|error| {
         // The hints of other crates name the full program.
         print_error(&in_words(&error).replace("`zkpnet ", &format!("`{}", line(""))));
-        Verdict::No
+        ExitStatus::No
     })
 }

@@ -4,7 +4,7 @@
 use crate::console::Console;
 use crate::draft::{Draft, Readers, target_of};
 use crate::file_kind::{FileKind, circuit_file_at, head_of};
-use crate::place::{Target, write_to_memory};
+use crate::location::{Target, write_to_memory};
 use anyhow::{Context as _, bail, ensure};
 use std::fs::{self, File, OpenOptions};
 use std::io::{BufWriter, Write};
@@ -15,7 +15,7 @@ use zkpnet_system::{FileId, names_a_stream};
 /// What a user can do about a file that is in the way.
 const REMEDY: &str = "name another file, or delete this one";
 
-/// As [`check_places`], for the commands with snarkjs' names. They have no `--force`, so each
+/// As [`check_destinations`], for the commands with snarkjs' names. They have no `--force`, so each
 /// output replaces only a file of its kind. It also tries whether the outputs can be written.
 pub(crate) fn check_outputs(
     outputs: &[(&Path, FileKind)],
@@ -24,7 +24,7 @@ pub(crate) fn check_outputs(
 ) -> anyhow::Result<()> {
     let Some((_, first)) = outputs.first() else { return Ok(()) };
     let paths: Vec<&Path> = outputs.iter().map(|(path, _)| *path).collect();
-    check_places(&paths, first.extension(), inputs)?;
+    check_destinations(&paths, first.extension(), inputs)?;
     for (path, kind) in outputs {
         console.keep_clear_of(path);
         if is_stream(path) {
@@ -47,14 +47,15 @@ fn try_draft(path: &Path) -> anyhow::Result<()> {
 
 /// Fails if an output would replace an input, another output, or a circuit's file of another kind.
 /// `kind` is the usual extension of the outputs.
-pub fn check_places(outputs: &[&Path], kind: &str, inputs: &[&Path]) -> anyhow::Result<()> {
+pub fn check_destinations(outputs: &[&Path], kind: &str, inputs: &[&Path]) -> anyhow::Result<()> {
     let mut targets = Vec::new();
     for path in outputs {
         check_folder(path)?;
         if is_stream(path) {
             continue;
         }
-        let (name, target) = (path.display(), target_of(path));
+        let name = path.display();
+        let target = target_of(path);
         if let Some(found) = circuit_file_at(&target).filter(|found| *found != kind) {
             bail!("cannot write {name}: it exists, and is a .{found} file");
         }
@@ -80,7 +81,7 @@ fn check_folder(path: &Path) -> anyhow::Result<()> {
     // Without this, `a.zkey/` would pass for a new file, and then replace `a.zkey`.
     let bytes = path.as_os_str().as_encoded_bytes();
     let last = bytes.trim_suffix(b".").last();
-    let is_folder = path.is_dir() || last.is_some_and(|it| is_separator(char::from(*it)));
+    let is_folder = path.is_dir() || last.is_some_and(|byte| is_separator(char::from(*byte)));
     ensure!(!is_folder, "cannot write {}: it is a folder", path.display());
     Ok(())
 }
@@ -129,23 +130,23 @@ pub(super) fn write_text(
     Ok(draft.publish()?)
 }
 
-pub(super) fn check_place_for_key(to: &Target<'_>) -> anyhow::Result<()> {
-    to.path().map_or(Ok(()), |path| check_place_by_magic(path, b"zkey", "proving key"))
+pub(super) fn check_destination_for_key(to: &Target<'_>) -> anyhow::Result<()> {
+    to.path().map_or(Ok(()), |path| check_destination_by_magic(path, b"zkey", "proving key"))
 }
 
-pub(super) fn check_place_for_powers(to: &Target<'_>) -> anyhow::Result<()> {
-    to.path().map_or(Ok(()), |path| check_place_by_magic(path, b"ptau", ".ptau file"))
+pub(super) fn check_destination_for_powers(to: &Target<'_>) -> anyhow::Result<()> {
+    to.path().map_or(Ok(()), |path| check_destination_by_magic(path, b"ptau", ".ptau file"))
 }
 
-fn check_place_by_magic(path: &Path, magic: &[u8; 4], kind: &str) -> anyhow::Result<()> {
-    check_place_for_large_file(path, kind, || Ok(magic.starts_with(&head_of(path, 4)?)))
+fn check_destination_by_magic(path: &Path, magic: &[u8; 4], kind: &str) -> anyhow::Result<()> {
+    check_destination_for_large_file(path, kind, || Ok(magic.starts_with(&head_of(path, 4)?)))
 }
 
-/// As [`check_places`], for [`write_large_file`]. It also tries whether the file can be written.
+/// As [`check_destinations`], for [`write_large_file`]. It also tries whether the file can be written.
 ///
 /// `may_replace` tells whether the file is missing, empty or a `kind`. So arguments in the wrong
 /// order destroy nothing.
-pub(super) fn check_place_for_large_file(
+pub(super) fn check_destination_for_large_file(
     path: &Path,
     kind: &str,
     may_replace: impl FnOnce() -> std::io::Result<bool>,

@@ -4,9 +4,9 @@ use super::PrepareArgs;
 use super::console::{Console, say};
 use super::files::open_key;
 use super::zkey::verifier_of;
-use crate::Verdict;
-use crate::output_file::{check_place_for_key, write_large_file};
-use crate::place::Target;
+use crate::ExitStatus;
+use crate::location::Target;
+use crate::output_file::{check_destination_for_key, write_large_file};
 use anyhow::{Context as _, anyhow};
 use std::io::BufWriter;
 use std::path::Path;
@@ -14,9 +14,9 @@ use zkpnet_circom::{FormatError, Part, Zkey, ZkeyHeader};
 use zkpnet_groth16::circom::prepare;
 use zkpnet_prover::files::{Reader, read_constraints};
 
-pub(super) fn prepare_key(args: &PrepareArgs, console: &Console) -> anyhow::Result<Verdict> {
+pub(super) fn prepare_key(args: &PrepareArgs, console: &Console) -> anyhow::Result<ExitStatus> {
     let PrepareArgs { zkey, prepared, r1cs, overwrite, test_keys } = args;
-    check_place_for_key(&Target::Path(prepared))?;
+    check_destination_for_key(&Target::Path(prepared))?;
     let mut key = open_key(&zkey.into())?;
     overwrite.check(prepared, || difference(prepared, &mut key))?;
     super::instructions::choose(console)?;
@@ -36,7 +36,7 @@ pub(super) fn prepare_key(args: &PrepareArgs, console: &Console) -> anyhow::Resu
     .with_context(|| format!("{} was not prepared", zkey.display()))?;
     let uses = "Prove with it, or add it to a service in place of the original.";
     say("INFO", &format!("Wrote {}. {uses}", prepared.display()));
-    Ok(Verdict::Done)
+    Ok(ExitStatus::Done)
 }
 
 /// The new file has all of the key. So it may replace that key, prepared or not, and no other.
@@ -52,13 +52,14 @@ fn difference(path: &Path, key: &mut Zkey<Reader>) -> anyhow::Result<Option<&'st
 
 fn is_same_circuit(old: &mut Zkey<Reader>, new: &mut Zkey<Reader>) -> Result<bool, FormatError> {
     let sizes = |key: &ZkeyHeader| (key.curve, key.wires, key.public_signals, key.domain);
-    let hash = |key: &mut Zkey<Reader>| key.setup_record().ok().map(|it| it.circuit_hash);
+    let hash = |key: &mut Zkey<Reader>| key.setup_record().ok().map(|record| record.circuit_hash);
     // Only the hash covers the matrix C, but it also depends on the powers of tau.
     let has_same_powers = old.header().alpha1 == new.header().alpha1;
     if sizes(old.header()) != sizes(new.header()) || (has_same_powers && hash(old) != hash(new)) {
         return Ok(false);
     }
-    let (mut old, mut new) = (old.part(Part::Coefficients)?, new.part(Part::Coefficients)?);
+    let mut old = old.part(Part::Coefficients)?;
+    let mut new = new.part(Part::Coefficients)?;
     let mut is_same = old.u32()? == new.u32()?;
     while is_same && old.left() > 0 {
         // An entry has a matrix, a constraint, a wire and a value.

@@ -8,7 +8,8 @@ use std::sync::LazyLock;
 
 /// The arguments of this process that have control characters.
 static ODD_ARGUMENTS: LazyLock<Vec<String>> = LazyLock::new(|| {
-    let words: Vec<_> = std::env::args_os().map(|it| it.to_string_lossy().into_owned()).collect();
+    let words: Vec<_> =
+        std::env::args_os().map(|word| word.to_string_lossy().into_owned()).collect();
     let values = words.iter().flat_map(|word| word.split('='));
     values.filter(|value| value.contains(is_control)).map(str::to_owned).collect()
 });
@@ -34,7 +35,8 @@ pub(super) fn escaped(text: &str, kept: &[char]) -> String {
 /// argument that the text quotes.
 pub fn as_text(text: &str) -> String {
     let arguments = ODD_ARGUMENTS.iter().map(|argument| argument.trim());
-    let text = arguments.fold(text.to_owned(), |text, it| text.replace(it, &escaped(it, &[])));
+    let text = arguments
+        .fold(text.to_owned(), |text, argument| text.replace(argument, &escaped(argument, &[])));
     escaped(&text, &['\n', '\t'])
 }
 

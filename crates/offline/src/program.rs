@@ -6,8 +6,8 @@ use crate::completion::{CompleteArgs, CompletionArgs};
 use crate::print::{as_text, exit_with, in_words, print_warning};
 use crate::spelling::{canonical, translate};
 use crate::{
-    EXIT_CODES, Groth16Args, IS_SNARKJS, PowersArgs, R1csArgs, USAGE_EXIT_CODE, Verdict, WtnsArgs,
-    ZkeyArgs, verdict,
+    EXIT_CODES, ExitStatus, Groth16Args, IS_SNARKJS, PowersArgs, R1csArgs, USAGE_EXIT_CODE,
+    WtnsArgs, ZkeyArgs, verdict,
 };
 use clap::{CommandFactory as _, Parser as _};
 use std::ffi::OsString;
@@ -41,16 +41,16 @@ impl Command {
         read.unwrap_or_else(|error| exit_with(&error, USAGE_EXIT_CODE))
     }
 
-    fn run(&self) -> anyhow::Result<Verdict> {
+    fn run(&self) -> anyhow::Result<ExitStatus> {
         match self {
             Self::Groth16(args) => args.run(),
             Self::Wtns(args) => args.run(),
             Self::Zkey(args) => args.run(),
             Self::Powersoftau(args) => args.run(),
             Self::R1cs(args) => args.run(),
-            Self::Completion(args) => Ok(args.print().map(|()| Verdict::Done)?),
+            Self::Completion(args) => Ok(args.print().map(|()| ExitStatus::Done)?),
             Self::Complete(args) => {
-                Ok(args.print(Self::command(), |_| None).map(|()| Verdict::Done)?)
+                Ok(args.print(Self::command(), |_| None).map(|()| ExitStatus::Done)?)
             }
         }
     }
@@ -64,17 +64,17 @@ pub fn read_alone<A: clap::Args>(words: &[OsString]) -> Option<A> {
 }
 
 /// The first word names the program. Ends the process after wrong usage or the help.
-pub fn run(words: Vec<OsString>) -> Verdict {
+pub fn run(words: Vec<OsString>) -> ExitStatus {
     verdict(Command::read_or_exit(canonical(&words).unwrap_or(words)).run())
 }
 
 /// As [`run`]. The error says which command or kind of file we lack. It has not been printed,
 /// and no file has been written.
-pub fn run_as_snarkjs(words: Vec<OsString>) -> Result<Verdict, String> {
+pub fn run_as_snarkjs(words: Vec<OsString>) -> Result<ExitStatus, String> {
     IS_SNARKJS.store(true, Relaxed);
     let words = translate(&words, &mut print_warning).unwrap_or(Ok(words));
     let command =
-        Command::read_or_exit(words.map_err(|it| format!("zkpnet does not have `{it}`"))?);
+        Command::read_or_exit(words.map_err(|error| format!("zkpnet does not have `{error}`"))?);
     match command.run() {
         Err(error) if code_of(&error) == Code::UNSUPPORTED => Err(as_text(&in_words(&error))),
         result => Ok(verdict(result)),

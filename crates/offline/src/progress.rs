@@ -12,10 +12,12 @@ const EVERY: Duration = Duration::from_millis(400);
 const FIRST_LINE: Duration = Duration::from_secs(5);
 
 pub(super) fn with_progress<T>(name: &str, work: impl FnOnce(&KeygenProgress) -> T) -> T {
-    let (progress, waiting) = (&KeygenProgress::default(), &Waiting::new(name));
+    let progress = &KeygenProgress::default();
+    let waiting = &Waiting::new(name);
     let (end, ended) = channel::<()>();
     let watch = move || {
-        let (began, mut next_line) = (Instant::now(), FIRST_LINE);
+        let began = Instant::now();
+        let mut next_line = FIRST_LINE;
         // Checks that come before the counted work must not distort the estimate.
         let mut counting_since = began;
         while ended.recv_timeout(EVERY) == Err(RecvTimeoutError::Timeout) {

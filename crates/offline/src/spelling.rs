@@ -94,7 +94,7 @@ pub(crate) fn translate(
     let words: Vec<&OsString> = line.iter().filter(|word| !is_option(word)).collect();
     // These commands are our own, so clap reads their options as they are.
     if ["prepare", "convert"].iter().any(|own| words.starts_with(&[&"zkey".into(), &own.into()])) {
-        let (leading, line) = line.split_at(line.iter().take_while(|it| is_option(it)).count());
+        let (leading, line) = line.split_at(line.iter().take_while(|word| is_option(word)).count());
         let line = line.iter().chain(leading).chain(files);
         return Some(Ok(std::iter::once(program).chain(line).cloned().collect()));
     }
@@ -104,7 +104,8 @@ pub(crate) fn translate(
     let (command, length) = find(&COMMANDS, &words)?;
     let (arguments, options) = arguments_and_options(command, length, line);
     // `proof` is also a command of our own, which never has a proving key as its next word.
-    let has_key = arguments.first().is_some_and(|it| it.as_encoded_bytes().ends_with(b".zkey"));
+    let has_key =
+        arguments.first().is_some_and(|argument| argument.as_encoded_bytes().ends_with(b".zkey"));
     if begins_with(&words, "proof") && !has_key {
         return None;
     }
@@ -170,22 +171,24 @@ fn arguments_and_options<'a>(
     length: usize,
     line: &'a [OsString],
 ) -> (Vec<OsString>, Vec<&'a OsString>) {
-    let places = file_options(command);
-    let mut given: Vec<Option<OsString>> = vec![None; places.len()];
-    let (mut words, mut options, mut line) = (Vec::new(), Vec::new(), line.iter().peekable());
+    let indices = file_options(command);
+    let mut given: Vec<Option<OsString>> = vec![None; indices.len()];
+    let mut words = Vec::new();
+    let mut options = Vec::new();
+    let mut line = line.iter().peekable();
     while let Some(word) = line.next() {
         if !is_option(word) {
             words.push(word.clone());
             continue;
         }
         let (name, value) = name_and_value(word).unwrap_or_default();
-        let place = places.iter().zip(&mut given).find(|((_, names), _)| names.contains(&name));
-        match (place, value) {
+        let index = indices.iter().zip(&mut given).find(|((_, names), _)| names.contains(&name));
+        match (index, value) {
             // `-v` means `--verbose`, unless it names a contract.
             _ if name == "v" && !value.ends_with(".sol") => options.push(word),
             // An empty variable in a script must not select the default file, which may be stale.
             (Some((_, file @ None)), "") if !word.as_encoded_bytes().contains(&b'=') => {
-                *file = line.next_if(|it| !is_option(it)).cloned();
+                *file = line.next_if(|next| !is_option(next)).cloned();
                 options.extend((file.is_none() && !command.starts_with("r1cs")).then_some(word));
             }
             (Some((_, file @ None)), _) if !value.is_empty() => *file = Some(value.into()),
@@ -193,8 +196,9 @@ fn arguments_and_options<'a>(
         }
     }
     given.truncate(given.iter().rposition(Option::is_some).map_or(0, |last| last + 1));
-    let (mut words, mut arguments) = (words.into_iter().skip(length), Vec::new());
-    for (file, (default, _)) in given.into_iter().zip(places) {
+    let mut words = words.into_iter().skip(length);
+    let mut arguments = Vec::new();
+    for (file, (default, _)) in given.into_iter().zip(indices) {
         arguments.push(file.or_else(|| words.next()).unwrap_or_else(|| default.into()));
     }
     arguments.extend(words);
@@ -269,10 +273,12 @@ fn with_value(name: &str) -> Option<&'static str> {
 
 /// Turns `--name Ann` into snarkjs' `--name=Ann`, so that options can be moved.
 fn with_joined_values(line: &[OsString]) -> Vec<OsString> {
-    let (mut joined, mut words) = (Vec::new(), line.iter().peekable());
+    let mut joined = Vec::new();
+    let mut words = line.iter().peekable();
     while let Some(word) = words.next_if(|word| *word != "--") {
         let mut word = word.clone();
-        let name = word.to_str().filter(|_| is_option(&word)).map(|it| it.trim_start_matches('-'));
+        let name =
+            word.to_str().filter(|_| is_option(&word)).map(|option| option.trim_start_matches('-'));
         // Entropy may begin with a dash. As an unknown option, it would be quoted in an error.
         let is_value =
             |word: &&OsString| *word != "--" && !(is_option(word) && known_option(word).is_some());

@@ -4,7 +4,7 @@
 //! so all of them give the same result as for a clean file. Errors name the file, and never quote
 //! it: it may be secret.
 
-use crate::place::Input;
+use crate::location::Input;
 use anyhow::{Context as _, anyhow, ensure};
 use serde::de::IgnoredAny;
 use serde_json::Value;
@@ -25,7 +25,8 @@ pub fn read_bytes(file: &Path, bytes_max: u64) -> anyhow::Result<Zeroizing<Vec<u
 }
 
 pub(crate) fn read_input(file: &Input, bytes_max: u64) -> anyhow::Result<Zeroizing<Vec<u8>>> {
-    let (mut bytes, limit) = (Zeroizing::new(Vec::new()), bytes_max.saturating_add(1));
+    let mut bytes = Zeroizing::new(Vec::new());
+    let limit = bytes_max.saturating_add(1);
     let read = if file.path() == Some(Path::new("-")) {
         io::stdin().lock().take(limit).read_to_end(&mut bytes)
     } else {
@@ -64,7 +65,8 @@ pub fn read_inputs(file: &Path, bytes_max: u64) -> anyhow::Result<Zeroizing<Vec<
         return Ok(changed.map_or(bytes, Zeroizing::new));
     };
     let read = parse_json(text.as_bytes()).err();
-    let error = read.filter(|it| it.to_string().starts_with("trailing comma")).unwrap_or(skipped);
+    let error =
+        read.filter(|error| error.to_string().starts_with("trailing comma")).unwrap_or(skipped);
     Err(anyhow!("{} is not JSON: {error}", file.display()))
 }
 

@@ -123,7 +123,8 @@ mod tests {
 
     #[test]
     fn a_command_that_ends_soon_shows_nothing() {
-        let (screen, (end, ended)) = (Screen::default(), channel());
+        let screen = Screen::default();
+        let (end, ended) = channel();
         drop(end);
         rewrite(screen.clone(), &Mutex::new("pending".to_owned()), &ended);
         assert_eq!(screen.text(), "");

@@ -5,10 +5,10 @@ use super::{CalculateArgs, LIMITS};
 use crate::code::Coded;
 use crate::draft::Readers;
 use crate::file_kind::FileKind;
+use crate::location::Input;
 use crate::output_file::{check_outputs, write_files};
-use crate::place::Input;
 use crate::typed_file::{is_witness, read_input, read_inputs};
-use crate::{Verdict, print_warning};
+use crate::{ExitStatus, print_warning};
 use anyhow::ensure;
 use std::io::Cursor;
 use zeroize::Zeroizing;
@@ -63,7 +63,7 @@ pub(super) fn remedy(error: &WitnessError) -> &'static str {
     if is_too_large && !is_set(STRICT_INPUTS) { ", or put the number in quotes" } else { "" }
 }
 
-pub(super) fn calculate(args: &CalculateArgs, console: &Console) -> anyhow::Result<Verdict> {
+pub(super) fn calculate(args: &CalculateArgs, console: &Console) -> anyhow::Result<ExitStatus> {
     check_outputs(&[(&args.witness, FileKind::Witness)], &[&args.wasm, &args.input], console)?;
     let mut inputs = read_inputs(&args.input, u64::MAX)?;
     let failed = format!("no witness for {} from {}", args.input.display(), args.wasm.display());
@@ -77,10 +77,14 @@ pub(super) fn calculate(args: &CalculateArgs, console: &Console) -> anyhow::Resu
     let mut bytes = Zeroizing::new(Vec::new());
     witness.write(Cursor::new(&mut *bytes))?;
     write_files(&[(&args.witness, &bytes)], Readers::Owner)?;
-    Ok(Verdict::Done)
+    Ok(ExitStatus::Done)
 }
 
-pub(super) fn check(file: &Input, witness: &Input, console: &Console) -> anyhow::Result<Verdict> {
+pub(super) fn check(
+    file: &Input,
+    witness: &Input,
+    console: &Console,
+) -> anyhow::Result<ExitStatus> {
     let r1cs = console.step("reading the constraints", |_| read_r1cs(file.source()));
     let r1cs = r1cs.map_err(|refused| {
         Coded(Code::of_file(refused.is_unsupported()), format!("{file}: {}", refused.reason))
@@ -96,11 +100,11 @@ pub(super) fn check(file: &Input, witness: &Input, console: &Console) -> anyhow:
     Ok(match checked {
         Ok(()) => {
             console.say("INFO", "WITNESS IS CORRECT");
-            Verdict::Done
+            ExitStatus::Done
         }
         Err(reason) => {
             console.say("WARN", &format!("WITNESS IS NOT CORRECT: {reason}"));
-            Verdict::No
+            ExitStatus::No
         }
     })
 }

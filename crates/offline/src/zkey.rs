@@ -6,11 +6,11 @@ use super::{CalldataArgs, ContractArgs, Interface, KeyArgs};
 use crate::code::Coded;
 use crate::draft::Readers;
 use crate::file_kind::FileKind;
+use crate::location::Input;
 use crate::output_file::{check_outputs, write_files};
-use crate::place::Input;
 use crate::test_keys::admit;
 use crate::typed_file::{json_and_text, read_json};
-use crate::{Verdict, print_line};
+use crate::{ExitStatus, print_line};
 use anyhow::Context as _;
 use std::time::Instant;
 use zkpnet_export::{evm, snarkjs};
@@ -36,17 +36,20 @@ pub(super) fn verifier_of(
     Ok((verifier.with_context(|| file.to_string())?, is_test_key))
 }
 
-pub(super) fn export_key(args: &KeyArgs, console: &Console) -> anyhow::Result<Verdict> {
+pub(super) fn export_key(args: &KeyArgs, console: &Console) -> anyhow::Result<ExitStatus> {
     check_outputs(&[(&args.key, FileKind::VerificationKey)], &[&args.zkey], console)?;
     let began = Instant::now();
     let (verifier, _) = verifier_of(&(&args.zkey).into(), args.test_keys.choice(), console)?;
     console.took("reading the key", began.elapsed());
     let json = snarkjs::verification_key_json(verifier.points());
     write_files(&[(&args.key, json.as_bytes())], Readers::Anyone)?;
-    Ok(Verdict::Done)
+    Ok(ExitStatus::Done)
 }
 
-pub(super) fn export_contract(args: &ContractArgs, console: &Console) -> anyhow::Result<Verdict> {
+pub(super) fn export_contract(
+    args: &ContractArgs,
+    console: &Console,
+) -> anyhow::Result<ExitStatus> {
     check_outputs(&[(&args.contract, FileKind::Contract)], &[&args.zkey], console)?;
     let interface = match args.interface {
         Interface::Full => evm::Interface::Full,
@@ -54,7 +57,7 @@ pub(super) fn export_contract(args: &ContractArgs, console: &Console) -> anyhow:
     };
     let source = contract(&(&args.zkey).into(), interface, args.test_keys.choice(), console)?;
     write_files(&[(&args.contract, source.as_bytes())], Readers::Anyone)?;
-    Ok(Verdict::Done)
+    Ok(ExitStatus::Done)
 }
 
 pub(super) fn contract(
@@ -76,7 +79,7 @@ pub(super) fn contract(
     Ok(source)
 }
 
-pub(super) fn print_calldata(args: &CalldataArgs) -> anyhow::Result<Verdict> {
+pub(super) fn print_calldata(args: &CalldataArgs) -> anyhow::Result<ExitStatus> {
     let json = read_json(&args.proof)?;
     let proof = snarkjs::read_proof(json.to_string().as_bytes()).map_err(|error| {
         let is_unsupported = matches!(json["protocol"].as_str(), Some("plonk" | "fflonk"));
@@ -86,5 +89,5 @@ pub(super) fn print_calldata(args: &CalldataArgs) -> anyhow::Result<Verdict> {
         snarkjs::read_public_in_any_base(json_and_text(&args.public)?.1.as_bytes(), proof.curve)
             .with_context(|| args.public.display().to_string())?;
     print_line(&snarkjs::solidity_calldata(&proof, &signals)).context("cannot write the output")?;
-    Ok(Verdict::Done)
+    Ok(ExitStatus::Done)
 }

@@ -168,7 +168,8 @@ impl<F: ProofField> SparseRounds<F> {
         let minor_inverse = invert(&minor);
         let one = [[F::ONE, F::ZERO], [F::ZERO, F::ONE]];
         // The true state is `diag(1, pending)` times the stored state.
-        let (mut pending, mut pending_inverse) = (one, one);
+        let mut pending = one;
+        let mut pending_inverse = one;
         let mut rounds = Vec::with_capacity(PARTIAL_ROUNDS);
         for constants in &round_constants[FULL_ROUNDS / 2..FULL_ROUNDS / 2 + PARTIAL_ROUNDS] {
             let [c1, c2] = apply(&pending_inverse, [constants[1], constants[2]]);
@@ -218,7 +219,8 @@ impl<F: ProofField> Round<F> {
     #[inline]
     fn pass(&self, state: &mut [F; WIDTH], output: F) {
         let Round { added, row, column } = self;
-        let (y, z) = (state[1] + added[1], state[2] + added[2]);
+        let y = state[1] + added[1];
+        let z = state[2] + added[2];
         let x = row[0] * output + row[1] * y + row[2] * z;
         *state = [x, y + column[0] * output, z + column[1] * output];
     }
@@ -303,7 +305,8 @@ impl Grain {
     /// one is set.
     fn bit(&mut self) -> bool {
         loop {
-            let (keep, bit) = (self.step(), self.step());
+            let keep = self.step();
+            let bit = self.step();
             if keep {
                 return bit;
             }
@@ -314,8 +317,8 @@ impl Grain {
     /// drawn first.
     fn number(&mut self) -> [u8; 32] {
         let mut bytes = [0u8; 32];
-        for place in (0..FIELD_BITS).rev() {
-            bytes[place / 8] |= u8::from(self.bit()) << (place % 8);
+        for index in (0..FIELD_BITS).rev() {
+            bytes[index / 8] |= u8::from(self.bit()) << (index % 8);
         }
         bytes
     }

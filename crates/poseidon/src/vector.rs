@@ -38,7 +38,7 @@ struct HashPairs<'a> {
 
 impl ScalarWork for HashPairs<'_> {
     /// Whether the hashes were computed.
-    type Made = bool;
+    type Output = bool;
 
     #[inline(always)]
     fn run<S: ScalarSimd>(self, simd: S) -> bool {
@@ -104,8 +104,11 @@ impl<E: Copy> Constants<E> {
         let constants = Scalar::poseidon();
         let rounds = &constants.round_constants;
         let [[corner, v0, v1], [w0, a, b], [w1, c, d]] = constants.matrix;
-        let (minor, v, w) = ([[a, b], [c, d]], [v0, v1], [w0, w1]);
-        let (trace, determinant) = (a + d, a * d - b * c);
+        let minor = [[a, b], [c, d]];
+        let v = [v0, v1];
+        let w = [w0, w1];
+        let trace = a + d;
+        let determinant = a * d - b * c;
         // Elements 1 and 2 are `w·q + beta·q''`.
         let [n0, n1] = apply(&minor, w);
         let beta = [n0 - trace * w0, n1 - trace * w1];
@@ -121,7 +124,8 @@ impl<E: Copy> Constants<E> {
         let zero = everywhere(Scalar::ZERO);
         let mut partial = [zero; PARTIAL_ROUNDS];
         // What the constants alone have contributed to elements 0, 1 and 2 so far.
-        let (mut first, mut others) = (Scalar::ZERO, [Scalar::ZERO; 2]);
+        let mut first = Scalar::ZERO;
+        let mut others = [Scalar::ZERO; 2];
         for (round, added) in rounds[HALF..HALF + PARTIAL_ROUNDS].iter().enumerate() {
             partial[round] = everywhere(first + added[0]);
             others = [others[0] + added[1], others[1] + added[2]];
@@ -130,8 +134,8 @@ impl<E: Copy> Constants<E> {
         }
         let after = rounds[HALF + PARTIAL_ROUNDS];
         let mut full = [[zero; WIDTH]; FULL_ROUNDS];
-        for (place, round) in (0..HALF).chain(HALF + PARTIAL_ROUNDS..rounds.len()).enumerate() {
-            full[place] = rounds[round].map(&everywhere);
+        for (index, round) in (0..HALF).chain(HALF + PARTIAL_ROUNDS..rounds.len()).enumerate() {
+            full[index] = rounds[round].map(&everywhere);
         }
         Self {
             full,
@@ -212,7 +216,9 @@ fn partial_rounds<S: ScalarSimd>(
     constants: &Constants<S::Lanes>,
     [x, q, before]: &[S::Lanes; WIDTH],
 ) -> [S::Lanes; WIDTH] {
-    let (mut x, mut q, mut before) = (*x, *q, *before);
+    let mut x = *x;
+    let mut q = *q;
+    let mut before = *before;
     let [of_q, of_before] = &constants.next;
     for round in 0..PARTIAL_ROUNDS {
         let s = quintic(simd, &x);

@@ -146,15 +146,15 @@ impl Error {
     /// Users' tests look for snarkjs' words about a failed assertion.
     pub fn in_snarkjs_words(&self) -> String {
         if let Self::Prove(ProveError::Witness(WitnessError::Generator(error))) = self
-            && let GeneratorError::Assertion(places) = error
+            && let GeneratorError::Assertion(indices) = error
         {
-            if places.is_empty() {
+            if indices.is_empty() {
                 return "Assert Failed. The inputs do not satisfy the circuit.".into();
             }
-            let places = places.iter().map(|place| {
-                format!("Error in {} {} line: {}\n", place.kind(), place.template, place.line)
+            let indices = indices.iter().map(|index| {
+                format!("Error in {} {} line: {}\n", index.kind(), index.template, index.line)
             });
-            return format!("Assert Failed. {}", places.collect::<String>());
+            return format!("Assert Failed. {}", indices.collect::<String>());
         }
         self.to_string()
     }

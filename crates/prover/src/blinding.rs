@@ -69,15 +69,15 @@ mod tests {
 
     #[test]
     fn the_blinding_repeats_only_if_bytes_time_key_and_witness_all_do() {
-        let drawn = |random: u8, nanos: u64, key: u8, place: usize| {
+        let drawn = |random: u8, nanos: u64, key: u8, index: usize| {
             let mut witness = vec![[0; 32]; TASK_LEN + 2];
-            witness[place][31] = 1;
+            witness[index][31] = 1;
             let mut rng =
                 Blinding::from_parts(&[random; 32], Duration::from_nanos(nanos), &[key], &witness);
             [rng.next_u64(), rng.next_u64()]
         };
         assert_eq!(drawn(0, 0, 0, 0), drawn(0, 0, 0, 0));
-        let witnesses = [0, 1, TASK_LEN, TASK_LEN + 1].map(|place| drawn(0, 0, 0, place));
+        let witnesses = [0, 1, TASK_LEN, TASK_LEN + 1].map(|index| drawn(0, 0, 0, index));
         let others = [drawn(1, 0, 0, 0), drawn(0, 1, 0, 0), drawn(0, 0, 1, 0)];
         let all: std::collections::HashSet<_> = witnesses.iter().chain(&others).flatten().collect();
         assert_eq!(all.len(), 14);

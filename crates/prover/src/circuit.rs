@@ -73,8 +73,8 @@ impl ProveError {
     pub fn assertion(&self) -> Option<&[Place]> {
         match self {
             Self::Witness(WitnessError::Generator(
-                GeneratorError::Assertion(places) | GeneratorError::SanityCheck(_, places),
-            )) => Some(places),
+                GeneratorError::Assertion(locations) | GeneratorError::SanityCheck(_, locations),
+            )) => Some(locations),
             _ => None,
         }
     }
@@ -104,7 +104,8 @@ impl Circuit {
     ) -> Result<Proof, ProveError> {
         let _running = TABLES.begin_proof(&self.prover);
         let elapsed = crate::platform::stopwatch();
-        let (signal, compute) = (stop.clone(), || self.calculator.witness_logged(inputs, log));
+        let signal = stop.clone();
+        let compute = || self.calculator.witness_logged(inputs, log);
         let witness = match stoppable(move || signal.is_stopped(), compute) {
             Err(WitnessError::Generator(GeneratorError::Stopped)) => Err(ProveError::Stopped),
             witness => witness.map_err(ProveError::from),

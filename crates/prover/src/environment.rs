@@ -40,7 +40,7 @@ static REWRITES: OnceLock<bool> = OnceLock::new();
 
 /// Whether a variable that stands for a flag is on.
 pub fn is_set(variable: &str) -> bool {
-    std::env::var(variable).is_ok_and(|it| it == "1" || it.eq_ignore_ascii_case("true"))
+    std::env::var(variable).is_ok_and(|value| value == "1" || value.eq_ignore_ascii_case("true"))
 }
 
 pub fn test_keys() -> TestKeys {
@@ -80,7 +80,7 @@ pub(crate) fn rewrites() -> Result<bool, String> {
 
 fn boolean(variable: &str) -> Result<Option<bool>, String> {
     let Some(text) = std::env::var_os(variable) else { return Ok(None) };
-    let value = text.to_ascii_lowercase().to_str().and_then(|it| it.parse().ok()).map(Some);
+    let value = text.to_ascii_lowercase().to_str().and_then(|name| name.parse().ok()).map(Some);
     value.ok_or_else(|| format!("{variable}: expected true or false, found the text {text:?}"))
 }
 
@@ -89,8 +89,11 @@ pub fn limit_process() -> Result<Vec<&'static str>, String> {
     // Only ARM reads the clock, which WebAssembly lacks.
     let start = LazyLock::new(Instant::now);
     // As in the service, an empty value of an optional setting is no value.
-    let neon =
-        if std::env::var_os(NEON).is_some_and(|it| it.is_empty()) { None } else { boolean(NEON)? };
+    let neon = if std::env::var_os(NEON).is_some_and(|value| value.is_empty()) {
+        None
+    } else {
+        boolean(NEON)?
+    };
     Ok(instructions()?.limit_process_with_neon(neon, &|| start.elapsed()))
 }
 

@@ -45,7 +45,7 @@ impl Sources {
 impl From<CircuitPaths> for Sources {
     fn from(CircuitPaths { constraints, generator, symbols }: CircuitPaths) -> Self {
         let [r1cs, wasm, sym] =
-            [Some(constraints), generator, symbols].map(|it| it.map(Source::from));
+            [Some(constraints), generator, symbols].map(|path| path.map(Source::from));
         Self { r1cs, wasm, sym, compiled: None }
     }
 }

@@ -36,7 +36,8 @@ pub enum InputNames {
 impl InputNames {
     /// Reads the names of a circuit that has neither an `.r1cs` nor a generator.
     pub fn from_main(sym: &Source, description: &Description) -> Result<Self, LoadError> {
-        let (mut signals, outputs) = (0, description.public_signals);
+        let mut signals = 0;
+        let outputs = description.public_signals;
         let bytes = scan_main(sym, |_| signals = u32::saturating_add(signals, 1))?;
         let shape = Shape {
             wires: u32::MAX,
@@ -46,7 +47,7 @@ impl InputNames {
         };
         let read = Symbols::read_with(open_text(sym)?.take(bytes), &shape);
         let Schema { outputs, inputs } =
-            read.map_err(|it| LoadError::from_format("sym", &it))?.schema;
+            read.map_err(|error| LoadError::from_format("sym", &error))?.schema;
         Ok(Self::OfMain([outputs, inputs].concat()))
     }
 
@@ -125,7 +126,10 @@ fn open_text(sym: &Source) -> Result<impl BufRead, LoadError> {
 fn scan_main(sym: &Source, mut each: impl FnMut(u32)) -> Result<u64, LoadError> {
     let unreadable = |error: io::Error| LoadError::from_system("sym", error);
     let mut file = open_text(sym)?;
-    let (mut line, mut bytes, mut label, mut main) = (Vec::new(), 0, 0_u64, None);
+    let mut line = Vec::new();
+    let mut bytes = 0;
+    let mut label = 0_u64;
+    let mut main = None;
     loop {
         line.clear();
         let read = (&mut file).take(LINE_BYTES_MAX).read_until(b'\n', &mut line);
@@ -161,14 +165,14 @@ impl Expected {
         public: &[[u8; 32]],
         public_signals: u32,
         inputs: &Inputs,
-        places: &[Option<u32>],
+        indices: &[Option<u32>],
     ) -> Self {
         let values: Vec<_> = inputs.signals().flat_map(|(_, values)| values).collect();
         let shown = (0..)
-            .zip(places)
-            .filter_map(|(wire, place)| Some((wire, **values.get((*place)? as usize)?)));
+            .zip(indices)
+            .filter_map(|(wire, index)| Some((wire, **values.get((*index)? as usize)?)));
         // A vector that grows leaves copies behind.
-        let mut all = Zeroizing::new(Vec::with_capacity(public.len() + places.len()));
+        let mut all = Zeroizing::new(Vec::with_capacity(public.len() + indices.len()));
         all.extend((1..=public_signals).rev().zip(public.iter().rev().copied()).chain(shown));
         Self(all)
     }

@@ -48,17 +48,19 @@ const TRAP: [u8; 3] = [0, UNREACHABLE, END];
 /// Reads a module of `length` bytes, and returns its outline. The errors `InvalidData` and
 /// `UnexpectedEof` are the module's fault.
 pub(super) fn outline(file: impl Read + Seek, length: u64) -> io::Result<Vec<u8>> {
-    let mut module = Module { file: BufReader::new(file), place: 0 };
+    let mut module = Module { file: BufReader::new(file), index: 0 };
     let mut outline = module.bytes(8)?;
     if !outline.starts_with(b"\0asm") {
         // The compiler says what the file is.
         return Ok(outline);
     }
-    let (mut seen, mut functions, mut sections) =
-        (BTreeSet::new(), Functions::default(), Vec::new());
-    while module.place < length {
-        let (id, size) = (module.byte()?, module.number()?);
-        let end = module.place + size;
+    let mut seen = BTreeSet::new();
+    let mut functions = Functions::default();
+    let mut sections = Vec::new();
+    while module.index < length {
+        let id = module.byte()?;
+        let size = module.number()?;
+        let end = module.index + size;
         if end > length || id > DATA_COUNT || (id != CUSTOM && !seen.insert(id)) {
             return Err(malformed("its sections are damaged"));
         }
@@ -70,7 +72,7 @@ pub(super) fn outline(file: impl Read + Seek, length: u64) -> io::Result<Vec<u8>
             _ if size > SECTION_BYTES_MAX => return Err(malformed("a section is too large")),
             _ => Some(module.bytes(size)?),
         };
-        if module.place > end {
+        if module.index > end {
             return Err(malformed("its sections are damaged"));
         }
         module.go_to(end)?;
@@ -125,7 +127,8 @@ impl Functions {
 
     /// The function section of the outline, from that of the module.
     fn types(&self, original: &[u8]) -> wasmparser::Result<Vec<u8>> {
-        let (mut reader, mut section) = (BinaryReader::new(original, 0), Vec::new());
+        let mut reader = BinaryReader::new(original, 0);
+        let mut section = Vec::new();
         put_number(&mut section, self.kept.len() as u64);
         for index in (self.imports..).take(reader.read_var_u32()? as usize) {
             let signature = reader.read_var_u32()?;
@@ -142,10 +145,11 @@ impl Functions {
         let mut section = Vec::new();
         put_number(&mut section, self.kept.len() as u64);
         for body in self.kept.values() {
-            let (mut new, mut copied) = (Vec::<u8>::new(), 0);
-            for (callee, place) in calls_in(body)? {
-                new.extend(&body[copied..place.start]);
-                copied = place.end;
+            let mut new = Vec::<u8>::new();
+            let mut copied = 0;
+            for (callee, position) in calls_in(body)? {
+                new.extend(&body[copied..position.start]);
+                copied = position.end;
                 match indices.binary_search(&callee) {
                     Ok(index) => {
                         new.push(CALL);
@@ -176,7 +180,7 @@ fn calls_in(body: &[u8]) -> wasmparser::Result<Vec<(u32, Range<usize>)>> {
 
 struct Module<R> {
     file: BufReader<R>,
-    place: u64,
+    index: u64,
 }
 
 impl<R: Read + Seek> Module<R> {
@@ -191,17 +195,19 @@ impl<R: Read + Seek> Module<R> {
         let mut bodies = Vec::new();
         for _ in 0..self.count("functions", FUNCTIONS_MAX)? {
             let size = self.number()?;
-            bodies.push((self.place, size));
-            self.go_to(self.place + size)?;
+            bodies.push((self.index, size));
+            self.go_to(self.index + size)?;
         }
-        let (end, mut wanted, mut left) = (self.place, entries.clone(), CODE_BYTES_MAX);
+        let end = self.index;
+        let mut wanted = entries.clone();
+        let mut left = CODE_BYTES_MAX;
         // circom puts its field functions and its interface before the templates, and each
         // template's constructor before its code. So the lowest indices get the room first.
         while let Some(index) = wanted.pop_first().filter(|_| kept.len() < KEPT_MAX) {
             let own = index.checked_sub(*imports).and_then(|own| bodies.get(own as usize));
-            let Some(&(place, size)) = own else { continue };
+            let Some(&(position, size)) = own else { continue };
             if size <= left.min(FUNCTION_BYTES_MAX) && !kept.contains_key(&index) {
-                self.go_to(place)?;
+                self.go_to(position)?;
                 let body = self.bytes(size)?;
                 let calls = calls_in(&body).map_err(malformed)?;
                 wanted.extend(calls.into_iter().map(|(callee, _)| callee));
@@ -217,11 +223,12 @@ impl<R: Read + Seek> Module<R> {
 
     /// The data section, with the beginning of each segment.
     fn data(&mut self) -> io::Result<Vec<u8>> {
-        let (count, mut section, mut left) =
-            (self.count("data segments", SEGMENTS_MAX)?, Vec::new(), DATA_BYTES_MAX);
+        let count = self.count("data segments", SEGMENTS_MAX)?;
+        let mut section = Vec::new();
+        let mut left = DATA_BYTES_MAX;
         put_number(&mut section, count);
         for _ in 0..count {
-            let begin = self.place;
+            let begin = self.index;
             // A segment is passive, or its address is `i32.const` with a number and `end`.
             let kind = self.number()?;
             let has_address =
@@ -229,13 +236,13 @@ impl<R: Read + Seek> Module<R> {
             if kind != 1 && !has_address {
                 return Err(malformed("a data segment has an unknown form"));
             }
-            let head = self.place - begin;
+            let head = self.index - begin;
             self.go_to(begin)?;
             section.extend(self.bytes(head)?);
             let size = self.number()?;
             let kept = size.min(left.clamp(SEGMENT_BYTES_MIN, SEGMENT_BYTES_MAX));
             put_bytes(&mut section, &self.bytes(kept)?);
-            self.go_to(self.place + size - kept)?;
+            self.go_to(self.index + size - kept)?;
             left = left.saturating_sub(kept);
         }
         Ok(section)
@@ -264,20 +271,20 @@ impl<R: Read + Seek> Module<R> {
     fn byte(&mut self) -> io::Result<u8> {
         let mut byte = [0];
         self.file.read_exact(&mut byte)?;
-        self.place += 1;
+        self.index += 1;
         Ok(byte[0])
     }
 
     fn bytes(&mut self, count: u64) -> io::Result<Vec<u8>> {
         let mut bytes = vec![0; count as usize];
         self.file.read_exact(&mut bytes)?;
-        self.place += count;
+        self.index += count;
         Ok(bytes)
     }
 
-    fn go_to(&mut self, place: u64) -> io::Result<()> {
-        self.file.seek_relative(place.cast_signed() - self.place.cast_signed())?;
-        self.place = place;
+    fn go_to(&mut self, index: u64) -> io::Result<()> {
+        self.file.seek_relative(index.cast_signed() - self.index.cast_signed())?;
+        self.index = index;
         Ok(())
     }
 }

@@ -86,17 +86,18 @@ mod tests {
 
     #[test]
     fn a_pinned_file_gives_its_first_content_or_an_error() {
-        let (length, start) = (2 * BLOCK_BYTES + 9, SeekFrom::Start(0));
-        let content: Vec<u8> = (0..length).map(|place| (place % 251) as u8).collect();
+        let length = 2 * BLOCK_BYTES + 9;
+        let start = SeekFrom::Start(0);
+        let content: Vec<u8> = (0..length).map(|index| (index % 251) as u8).collect();
         let mut plain = Cursor::new(content.clone());
         let mut pinned = Pinned::new(plain.clone(), length);
         pinned.file.get_mut().push(1);
         for from in [SeekFrom::End(-11), SeekFrom::Current(-3), SeekFrom::End(5), start] {
             assert!(rest(&mut pinned, from).unwrap() == rest(&mut plain, from).unwrap());
         }
-        let flipped = [0, BLOCK_BYTES, length - 1].map(|place| {
+        let flipped = [0, BLOCK_BYTES, length - 1].map(|index| {
             let mut changed = content.clone();
-            changed[place as usize] ^= 1;
+            changed[index as usize] ^= 1;
             changed
         });
         for changed in flipped.into_iter().chain([content[..content.len() - 1].to_vec()]) {

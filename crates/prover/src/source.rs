@@ -10,10 +10,10 @@ use crate::pinned::Pinned;
 
 /// A file of a circuit. Any path converts into this, and [`Source::bytes`] takes a file's content.
 #[derive(Clone, Debug)]
-pub struct Source(Place);
+pub struct Source(Location);
 
 #[derive(Clone, Debug)]
-enum Place {
+enum Location {
     Disk(PathBuf),
     Memory(Bytes),
 }
@@ -24,17 +24,17 @@ struct Bytes(Arc<dyn AsRef<[u8]> + Send + Sync>);
 impl Source {
     /// A file in memory, such as a `Vec<u8>` or the result of `include_bytes!`. It is not copied.
     pub fn bytes(content: impl AsRef<[u8]> + Send + Sync + 'static) -> Self {
-        Self(Place::Memory(Bytes(Arc::new(content))))
+        Self(Location::Memory(Bytes(Arc::new(content))))
     }
 
     #[doc(hidden)]
     pub fn open(self) -> io::Result<Reader> {
         Ok(match self.0 {
-            Place::Disk(path) => {
+            Location::Disk(path) => {
                 let file = File::open(path)?;
                 Reader { length: file.metadata()?.len(), content: Box::new(file) }
             }
-            Place::Memory(bytes) => Reader {
+            Location::Memory(bytes) => Reader {
                 length: bytes.as_ref().len() as u64,
                 content: Box::new(Cursor::new(bytes)),
             },
@@ -44,7 +44,7 @@ impl Source {
 
 impl<P: AsRef<Path>> From<P> for Source {
     fn from(path: P) -> Self {
-        Self(Place::Disk(path.as_ref().to_owned()))
+        Self(Location::Disk(path.as_ref().to_owned()))
     }
 }
 

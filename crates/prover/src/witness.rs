@@ -92,9 +92,10 @@ impl WitnessCalculator {
         limits: Limits,
         is_lazy: bool,
     ) -> Result<Self, LoadError> {
-        let (header, cache) = (header_of(&sources)?, sources.compiled.clone());
-        Self::with_header(sources, header, Some(key), |it| {
-            load_generator(it, limits, cache.as_ref(), is_lazy)
+        let header = header_of(&sources)?;
+        let cache = sources.compiled.clone();
+        Self::with_header(sources, header, Some(key), |path| {
+            load_generator(path, limits, cache.as_ref(), is_lazy)
         })
     }
 
@@ -134,7 +135,8 @@ impl WitnessCalculator {
         key: &Source,
         limits: Limits,
     ) -> Result<Self, LoadError> {
-        let (header, cache) = (header_of(&sources)?, sources.compiled.clone());
+        let header = header_of(&sources)?;
+        let cache = sources.compiled.clone();
         let compile = |path: &Source| match open_generator(path, limits)? {
             (_, ..=COMPILED_BYTES_MAX) => compile(path, limits, cache.as_ref()),
             (file, length) => compile_outline(file, length, limits),
@@ -309,7 +311,8 @@ impl WitnessCalculator {
         key: Option<&Source>,
         limits: Limits,
     ) -> Result<Self, LoadError> {
-        let (header, cache) = (header_of(&sources)?, sources.compiled.clone());
+        let header = header_of(&sources)?;
+        let cache = sources.compiled.clone();
         Self::with_header(sources, header, key, |path| compile(path, limits, cache.as_ref()))
     }
 
@@ -333,12 +336,12 @@ impl WitnessCalculator {
         let generator = generator.ok_or(WitnessError::NoGenerator)?;
         let public = self.details.public_inputs(inputs, true)?;
         let inputs = generator.inputs_of(&text, description.schema.as_ref())?;
-        let places = match generator.inputs_on_wires(&inputs, description.public_signals) {
+        let indices = match generator.inputs_on_wires(&inputs, description.public_signals) {
             // The names of such a generator were taken on trust, and bind the public inputs.
             Err(GeneratorError::NoLayout(_)) => Vec::new(),
-            places => places?,
+            indices => indices?,
         };
-        let expected = Expected::located(&public, description.public_signals, &inputs, &places);
+        let expected = Expected::located(&public, description.public_signals, &inputs, &indices);
         Ok(Some((inputs, expected)))
     }
 
@@ -390,7 +393,10 @@ impl WitnessCalculator {
             (Some(generator), None) => Some(layout(generator, self.sizes)?),
             _ => self.details.layout.clone(),
         };
-        if layout.as_ref().zip(self.sizes.outputs).is_some_and(|(it, count)| it.outputs() != count)
+        if layout
+            .as_ref()
+            .zip(self.sizes.outputs)
+            .is_some_and(|(layout, count)| layout.outputs() != count)
         {
             return Err(self.sizes.refuse_generator());
         }
@@ -405,13 +411,15 @@ impl WitnessCalculator {
     /// The memory of one run of the generator, with its witness.
     pub fn run_bytes(&self) -> u64 {
         let circom = self.generator.as_ref().and_then(WitnessGenerator::circom);
-        circom.map_or(0, |it| it.memory_bytes() + 32 * u64::from(it.wires()))
+        circom.map_or(0, |generator| generator.memory_bytes() + 32 * u64::from(generator.wires()))
     }
 }
 
 impl Sizes {
     fn from_r1cs(r1cs: &R1csHeader) -> Self {
-        let (curve, wires, public_signals) = (r1cs.curve, r1cs.wires, r1cs.public_signals());
+        let curve = r1cs.curve;
+        let wires = r1cs.wires;
+        let public_signals = r1cs.public_signals();
         Self {
             curve,
             wires,
@@ -422,7 +430,9 @@ impl Sizes {
     }
 
     const fn from_key(header: &ZkeyHeader) -> Self {
-        let (curve, wires, public_signals) = (header.curve, header.wires, header.public_signals);
+        let curve = header.curve;
+        let wires = header.wires;
+        let public_signals = header.public_signals;
         Self { curve, wires, public_signals, outputs: None, source: Artifact::Key }
     }
 

@@ -67,7 +67,7 @@ fn errors_name_the_input_the_assertion_or_the_constraint() {
 
     let error = circuit.prove(fs::read(file("bn128", "bad.wtns")).unwrap()).unwrap_err();
     assert!(
-        matches!(&error, ProveError::Witness(WitnessError::Unsatisfied(it)) if it.contains("main.")),
+        matches!(&error, ProveError::Witness(WitnessError::Unsatisfied(reason)) if reason.contains("main.")),
         "{error}"
     );
 
@@ -87,7 +87,8 @@ fn a_key_alone_proves_right_witnesses_only() {
 
 #[test]
 fn a_file_that_cannot_be_used_is_named() {
-    let (wasm, zkey) = (in_memory("own.wasm"), in_memory("circuit.zkey"));
+    let wasm = in_memory("own.wasm");
+    let zkey = in_memory("circuit.zkey");
     let swapped = Circuit::load(&zkey, &wasm).unwrap_err();
     assert_eq!((swapped.file, swapped.is_of_system()), ("zkey", false));
     let missing = Circuit::load("no such file", &zkey).unwrap_err();

@@ -53,7 +53,8 @@ pub fn recreate_private(path: &Path) -> io::Result<File> {
 
 /// Creates a folder and its missing parents, as [`create_private_folder`] does.
 pub fn create_private_folders(path: &Path) -> io::Result<()> {
-    let missing = path.ancestors().take_while(|it| !it.as_os_str().is_empty() && !it.is_dir());
+    let missing =
+        path.ancestors().take_while(|folder| !folder.as_os_str().is_empty() && !folder.is_dir());
     missing.collect::<Vec<_>>().into_iter().rev().try_for_each(|folder| {
         // Another process may be faster.
         create_private_folder(folder).or_else(|error| folder.is_dir().ok_or(error))
@@ -67,7 +68,7 @@ pub fn sync_name(file: &Path) -> io::Result<()> {
 
 /// As [`sync_name`], with the tolerance of [`sync_output`].
 pub fn sync_output_name(file: &Path) -> io::Result<()> {
-    sync_output(&open_for_upkeep(folder_of(file))?)
+    sync_output(&open_for_maintenance(folder_of(file))?)
 }
 
 fn folder_of(file: &Path) -> &Path {

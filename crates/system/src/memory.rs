@@ -85,7 +85,8 @@ mod tests {
             fs::create_dir_all(path.parent().unwrap()).unwrap();
             fs::write(path, text).unwrap();
         };
-        let found = || Memory::below(root.path()).map(|it| (it.free_bytes, it.size_bytes));
+        let found =
+            || Memory::below(root.path()).map(|memory| (memory.free_bytes, memory.size_bytes));
         assert_eq!(found(), None);
         write("proc/meminfo", "MemTotal:  1000 kB\nMemFree: 1 kB\nMemAvailable:  900 kB\n");
         assert_eq!(found(), Some((900 << 10, 1000 << 10)));

@@ -25,7 +25,7 @@ fn private_files_and_folders_are_closed_to_others_also_on_a_long_path() {
 
 #[test]
 fn a_file_of_the_system_is_not_private() {
-    let windows = std::env::var_os("SystemRoot").map(|it| Path::new(&it).join("win.ini"));
+    let windows = std::env::var_os("SystemRoot").map(|root| Path::new(&root).join("win.ini"));
     let file = File::open(windows.unwrap_or_else(|| "/etc/passwd".into())).unwrap();
     assert!(!access(&file).unwrap().is_private);
 }
@@ -38,7 +38,7 @@ fn a_secret_never_goes_into_an_existing_file() {
     fs::hard_link(&path, &link).unwrap();
     assert_eq!(create_private(&path).unwrap_err().kind(), io::ErrorKind::AlreadyExists);
     recreate_private(&path).unwrap().write_all(b"new").unwrap();
-    assert_eq!([path, link].map(|it| fs::read(it).unwrap()), [b"new", b"old"]);
+    assert_eq!([path, link].map(|file| fs::read(file).unwrap()), [b"new", b"old"]);
 }
 
 #[test]
@@ -54,7 +54,7 @@ fn an_open_file_replaces_another_and_keeps_its_id() {
     assert_eq!(FileId::at(&to).unwrap(), id);
     assert_eq!(FileId::at(&from).unwrap_err().kind(), io::ErrorKind::NotFound);
     assert!(sync_folder(&from).is_err());
-    let again = open_for_upkeep(&to).unwrap();
+    let again = open_for_maintenance(&to).unwrap();
     again.set_modified(UNIX_EPOCH).and_then(|()| again.sync_all()).unwrap();
     assert_eq!(file.metadata().unwrap().modified().unwrap(), UNIX_EPOCH);
 }
@@ -88,7 +88,8 @@ fn a_device_is_a_stream() {
 
 #[test]
 fn both_cpu_clocks_advance() {
-    let (before, began) = (cpu_times(), Instant::now());
+    let before = cpu_times();
+    let began = Instant::now();
     while cpu_times().iter().zip(before).any(|(now, before)| *now <= before) {
         assert!(began.elapsed() < Duration::from_secs(60));
     }

@@ -16,8 +16,8 @@ pub(crate) fn view(bytes: &[u8]) -> Result<Text<'_>, TextError> {
         _ => return from_utf8(bytes),
     };
     // A string that grows leaves copies behind.
-    let room = decoder.max_utf8_buffer_length_without_replacement(bytes.len());
-    let mut text = Zeroizing::new(String::with_capacity(room.ok_or(TextError::NotUtf16)?));
+    let capacity = decoder.max_utf8_buffer_length_without_replacement(bytes.len());
+    let mut text = Zeroizing::new(String::with_capacity(capacity.ok_or(TextError::NotUtf16)?));
     match decoder.decode_to_string_without_replacement(bytes, &mut text, true) {
         // The mark of UTF-32 begins with that of UTF-16, and its text then has many zeros.
         (DecoderResult::InputEmpty, _) if !text.contains('\0') => Ok(Text::Converted(text)),

@@ -20,7 +20,8 @@ const WORK_ALWAYS: u64 = 1 << 18;
 pub(crate) fn check(wasm: &[u8]) -> Result<(), GeneratorError> {
     let malformed = |error: wasmparser::BinaryReaderError| {
         // Later lines are dumps of bytes.
-        let (reason, offset) = (error.message().lines().next().unwrap_or_default(), error.offset());
+        let reason = error.message().lines().next().unwrap_or_default();
+        let offset = error.offset();
         GeneratorError::NotCircom(format!("{reason} at byte {offset}"))
     };
     if !wasm.starts_with(b"\0asm") {
@@ -47,7 +48,8 @@ pub(crate) fn check(wasm: &[u8]) -> Result<(), GeneratorError> {
             }
             // This bounds Cranelift's work. A browser has its own limits.
             Payload::CodeSectionEntry(body) if !crate::IS_HOSTED => {
-                let (mut variables, mut branches) = (1, 1);
+                let mut variables = 1;
+                let mut branches = 1;
                 for locals in body.get_locals_reader().map_err(malformed)? {
                     variables += u64::from(locals.map_err(malformed)?.0);
                 }
@@ -101,8 +103,8 @@ pub(crate) fn branches(operator: &Operator<'_>) -> u64 {
 pub(crate) fn templates(wasm: &[u8]) -> Vec<String> {
     let begin = b"Error in ";
     let mut names = BTreeSet::new();
-    for place in memchr::memmem::find_iter(wasm, begin) {
-        let rest = &wasm[place + begin.len()..];
+    for index in memchr::memmem::find_iter(wasm, begin) {
+        let rest = &wasm[index + begin.len()..];
         let kinds = [b"template ", b"function "];
         let Some(rest) = kinds.iter().find_map(|kind| rest.strip_prefix(*kind)) else { continue };
         let is_part = |letter: &u8| letter.is_ascii_alphanumeric() || matches!(letter, b'_' | b'$');

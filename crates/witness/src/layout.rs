@@ -55,7 +55,8 @@ impl Generator {
         let layout = InputLayout::new(table, public_signals).ok_or_else(other_circuit)?;
         // A single value cannot be set without running the circuit. Then the table is trusted.
         if self.values > 1 && !self.is_graph() {
-            let expected = (0..=public_signals).map(|it| (it > layout.outputs()).then_some(it));
+            let expected =
+                (0..=public_signals).map(|signal| (signal > layout.outputs()).then_some(signal));
             if !self.signals_of_wires(table, public_signals)?.into_iter().eq(expected) {
                 return Err(no_layout("its inputs are on other wires than circom puts them"));
             }
@@ -155,7 +156,10 @@ impl Generator {
                 sandbox.init()?;
                 for slot in &cover {
                     let set = (slot.start..slot.end()).filter(|signal| *signal != held_back);
-                    sandbox.set_input(slot.hash, set.map(|it| (it - slot.start, marker(it))))?;
+                    sandbox.set_input(
+                        slot.hash,
+                        set.map(|index| (index - slot.start, marker(index))),
+                    )?;
                 }
                 sandbox.values(last_wire + 1)
             });
@@ -206,7 +210,8 @@ fn compare_sizes(schema: &Schema, table: &InputTable) -> Result<(), String> {
 
 fn compare(schema: &Schema, table: &InputTable, outputs: u32, public: u32) -> Result<(), String> {
     compare_sizes(schema, table)?;
-    let named_outputs = schema.outputs.iter().map(|it| it.size()).fold(0, usize::saturating_add);
+    let named_outputs =
+        schema.outputs.iter().map(|output| output.size()).fold(0, usize::saturating_add);
     if named_outputs != outputs as usize {
         return Err(format!(
             "it has {named_outputs} output values, and the generator has {outputs}"

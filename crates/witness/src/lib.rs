@@ -88,10 +88,10 @@ impl Default for Limits {
 #[non_exhaustive]
 pub enum GeneratorError {
     /// The inputs do not satisfy the circuit.
-    #[error("the inputs do not satisfy the circuit: an assertion failed{}", places(.0))]
+    #[error("the inputs do not satisfy the circuit: an assertion failed{}", locations(.0))]
     Assertion(Vec<Place>),
     /// The inputs fail one of the checks that circom adds with `--sanity_check 3`.
-    #[error("the inputs do not satisfy the circuit: {0}{places}", places = places(.1))]
+    #[error("the inputs do not satisfy the circuit: {0}{locations}", locations = locations(.1))]
     SanityCheck(Violation, Vec<Place>),
     /// The generator has no input with this name.
     #[error("the witness generator has no input `{0}`")]
@@ -240,10 +240,11 @@ impl Place {
     }
 }
 
-fn places(places: &[Place]) -> String {
-    let text =
-        |place: &Place| format!(" in {} {} line {}", place.kind(), place.template, place.line);
-    places.iter().map(text).collect::<Vec<_>>().join(", called")
+fn locations(locations: &[Place]) -> String {
+    let text = |location: &Place| {
+        format!(" in {} {} line {}", location.kind(), location.template, location.line)
+    };
+    locations.iter().map(text).collect::<Vec<_>>().join(", called")
 }
 
 /// A compiled witness generator. Threads can share it: each run has memory of its own.
@@ -346,7 +347,8 @@ impl Generator {
         cache: Option<&Arc<CodeCache>>,
     ) -> Result<Generator, GeneratorError> {
         if wasm.len() > limits.module {
-            let (size, most) = (wasm.len(), limits.module);
+            let size = wasm.len();
+            let most = limits.module;
             return Err(GeneratorError::Limit(format!(
                 "its module has {size} bytes, and {most} are allowed"
             )));
@@ -481,7 +483,8 @@ impl Generator {
     /// # Errors
     /// Fails if the inputs do not satisfy the circuit, or if the module does not work.
     pub fn witness(&self, inputs: &Inputs) -> Result<Witness, GeneratorError> {
-        let (generator, inputs_curve) = (self.curve, inputs.curve());
+        let generator = self.curve;
+        let inputs_curve = inputs.curve();
         if generator != inputs_curve {
             return Err(GeneratorError::OtherCurve { generator, inputs: inputs_curve });
         }

@@ -36,7 +36,9 @@ pub(crate) fn subtract_modulo(a: Number, b: Number, field: &Constants) -> Number
 #[inline]
 fn row(mut sum: Number, number: Number, factor: u64) -> (Number, u64) {
     let mut carry = 0;
-    (0..4).for_each(|it| (sum[it], carry) = number[it].carrying_mul_add(factor, sum[it], carry));
+    (0..4).for_each(|index| {
+        (sum[index], carry) = number[index].carrying_mul_add(factor, sum[index], carry)
+    });
     (sum, carry)
 }
 
@@ -61,12 +63,13 @@ pub(crate) fn length(number: Number) -> i32 {
 pub(crate) fn shift_right(number: Number, distance: i32) -> Number {
     let limb =
         |index: i32| u128::from(*number.get((index + (distance >> 6)) as usize).unwrap_or(&0));
-    from_fn(|it| ((limb(it as i32 + 1) << 64 | limb(it as i32)) >> (distance & 63)) as u64)
+    from_fn(|index| ((limb(index as i32 + 1) << 64 | limb(index as i32)) >> (distance & 63)) as u64)
 }
 
 /// The quotient and the remainder. The divisor is not zero.
 pub(crate) fn divide(mut rest: Number, divisor: Number) -> (Number, Number) {
-    let (mut quotient, bits) = (ZERO, length(divisor));
+    let mut quotient = ZERO;
+    let bits = length(divisor);
     // This is rounded up, so that no step takes too much.
     let high = u128::from(shift_right(divisor, bits - 64)[0]) + 1;
     while !subtract(rest, divisor).1 {

@@ -46,14 +46,16 @@ impl Runner {
         limits: Limits,
         cache: Option<&Arc<CodeCache>>,
     ) -> Result<Self, GeneratorError> {
-        let is_small = || rewrite::signals(&code.original).is_some_and(|it| it < SMALL_SIGNALS);
+        let is_small =
+            || rewrite::signals(&code.original).is_some_and(|signals| signals < SMALL_SIGNALS);
         let deferral = deferral.filter(|_| is_small());
         if deferral.is_some() {
             code.form = Form::Unchanged;
         }
         let first = Program::compile(&code, limits.compilation, cache)?;
         let unchanged = Mutex::new(deferral.map(|_| Arc::clone(&first)));
-        let (deferral, compiled) = (Mutex::new(deferral), Mutex::default());
+        let deferral = Mutex::new(deferral);
+        let compiled = Mutex::default();
         Ok(Self {
             wasm: code.original,
             cache: cache.cloned(),
@@ -73,7 +75,9 @@ impl Runner {
     ) -> Result<T, GeneratorError> {
         let mut shown = 0;
         let mut attempt = |program: &Program| {
-            let (mut lines, mut fault, shown) = (0, None, &mut shown);
+            let mut lines = 0;
+            let mut fault = None;
+            let shown = &mut shown;
             // A later run repeats the lines of an earlier one.
             let show = log.as_mut().map(|log| {
                 move |line: &str| {

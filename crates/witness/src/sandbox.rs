@@ -55,7 +55,7 @@ impl<'a> Sandbox<'a> {
     fn halted(&mut self, function: Export, halt: Halt) -> GeneratorError {
         self.fault = match halt {
             Halt::Trap { address, .. } => {
-                address.and_then(|it| self.fault_at_end(it)).or(Some(Fault::Elsewhere))
+                address.and_then(|address| self.fault_at_end(address)).or(Some(Fault::Elsewhere))
             }
             Halt::StackOverflow => Some(Fault::Elsewhere),
             _ => None,
@@ -109,10 +109,10 @@ impl<'a> Sandbox<'a> {
             return Err(GeneratorError::Limit(reason));
         }
         let optional =
-            [Export::InputSize, Export::MessageChar].into_iter().filter(|it| self.has(*it));
+            [Export::InputSize, Export::MessageChar].into_iter().filter(|export| self.has(*export));
         let mut needed =
             [Export::Init, Export::SetInput, Export::Witness].into_iter().chain(optional);
-        match needed.find(|it| !self.instance.can_call(*it)) {
+        match needed.find(|export| !self.instance.can_call(*export)) {
             Some(function) => Err(Halt::NoFunction(function.name()).into_error()),
             None => Ok((curve, wires)),
         }
@@ -137,9 +137,9 @@ impl<'a> Sandbox<'a> {
         values: impl Iterator<Item = (u32, impl AsRef<[u8]>)>,
     ) -> Result<(), GeneratorError> {
         let shared = self.instance.runtime().shared;
-        for (place, value) in values {
+        for (location, value) in values {
             self.instance.write(shared, value.as_ref()).ok_or_else(outside_of_memory)?;
-            self.call(Export::SetInput, [(hash >> 32) as u32, hash as u32, place])?;
+            self.call(Export::SetInput, [(hash >> 32) as u32, hash as u32, location])?;
         }
         Ok(())
     }
@@ -154,7 +154,8 @@ impl<'a> Sandbox<'a> {
         expected: u32,
     ) -> Result<(), GeneratorError> {
         let signals = || inputs.signals().filter(|(_, values)| !values.is_empty());
-        let (mut slots, mut given) = (Vec::new(), 0u32);
+        let mut slots = Vec::new();
+        let mut given = 0u32;
         for (name, values) in signals() {
             let hash = name_hash(name.as_bytes());
             let slot = table.and_then(|table| table.find(hash));

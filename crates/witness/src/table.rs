@@ -39,8 +39,8 @@ pub(crate) fn read(sandbox: &mut Sandbox<'_>) -> Result<(u32, Option<InputTable>
     }
     sandbox.init()?;
     let Some(values) = values.filter(|_| has_sizes) else {
-        let table =
-            early(sandbox, begin).filter(|table| values.is_none_or(|it| it == table.values()));
+        let table = early(sandbox, begin)
+            .filter(|table| values.is_none_or(|count| count == table.values()));
         let table = table.ok_or_else(|| {
             let name = Export::InputSize.name();
             let reason = format!("it has neither circom's table of inputs nor `{name}`");
@@ -64,7 +64,8 @@ fn word(memory: &[u8], offset: usize) -> Option<u32> {
 /// The used entries of a table. Those without a size get 0.
 fn slots(table: &[u8], entry: usize) -> Vec<InputSlot> {
     let slot = |entry: &[u8]| {
-        let (hash, start) = (u64::from_le_bytes(*entry.first_chunk()?), word(entry, 8)?);
+        let hash = u64::from_le_bytes(*entry.first_chunk()?);
+        let start = word(entry, 8)?;
         (start > 0).then(|| InputSlot { hash, start, size: word(entry, 12).unwrap_or(0) })
     };
     table.chunks_exact(entry).filter_map(slot).collect()
@@ -98,7 +99,9 @@ pub(crate) fn ask(
     hashes: Vec<u64>,
     values: u32,
 ) -> Result<InputTable, GeneratorError> {
-    let (mut slots, mut start, mut seen) = (Vec::new(), 1, HashSet::new());
+    let mut slots = Vec::new();
+    let mut start = 1;
+    let mut seen = HashSet::new();
     for hash in hashes.into_iter().filter(|hash| seen.insert(*hash)) {
         let slot = InputSlot { hash, start, size: sandbox.input_size(hash)? };
         start = slot.end();

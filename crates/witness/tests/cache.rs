@@ -74,9 +74,10 @@ fn a_restart_loads_the_compiled_generator_from_private_files() {
 
 #[test]
 fn a_damaged_foreign_or_misplaced_entry_is_compiled_again() {
-    let ((folder, entry), (_other, foreign)) = (filled(1), filled(2));
+    let (folder, entry) = filled(1);
+    let (_other, foreign) = filled(2);
     run(folder.path(), u64::MAX, 3, CIRCUITS[1]);
-    let misplaced = entries(folder.path()).into_iter().find(|it| *it != entry).unwrap();
+    let misplaced = entries(folder.path()).into_iter().find(|file| *file != entry).unwrap();
     let mut flipped = fs::read(&entry).unwrap();
     *flipped.last_mut().unwrap() ^= 1;
     for bytes in [flipped, Vec::new(), fs::read(foreign).unwrap(), fs::read(misplaced).unwrap()] {
@@ -127,8 +128,10 @@ fn the_cache_stays_within_its_size() {
 #[test]
 #[cfg_attr(windows, ignore = "needs Unix: file modes")]
 fn a_folder_that_others_can_write_is_refused_and_a_linked_secret_is_replaced() {
-    let ((folder, entry), other) = (filled(1), tempfile::tempdir().unwrap());
-    let (secret, moved) = (folder.path().join("secret"), other.path().join("moved"));
+    let (folder, entry) = filled(1);
+    let other = tempfile::tempdir().unwrap();
+    let secret = folder.path().join("secret");
+    let moved = other.path().join("moved");
     fs::rename(&secret, &moved).unwrap();
     symlink(&moved, &secret);
     assert!(compiles(folder.path(), &entry, 2));

@@ -48,7 +48,8 @@ const FOLDERS: [(&str, Curve); 2] =
 #[test]
 fn the_witness_is_that_of_snarkjs_on_eight_threads_at_once() {
     for (folder, curve) in FOLDERS {
-        let (generator, inputs) = (generator(folder), inputs(folder, "input.json", curve));
+        let generator = generator(folder);
+        let inputs = inputs(folder, "input.json", curve);
         assert_eq!((generator.curve(), generator.wires()), (curve, 408));
         let expected = fs::read(fixture(&format!("{folder}/circuit.wtns"))).unwrap();
         let run = || {
@@ -245,10 +246,10 @@ fn a_failed_sanity_check_is_a_wrong_input_with_its_cause_and_place() {
         (9, "an index is far out of bounds"),
     ] {
         let fail = format!("(call $print) (call $exception (i32.const {code}))");
-        for (more, place) in [("", "template Secret_0"), (in_function, "function secret_0")] {
+        for (more, location) in [("", "template Secret_0"), (in_function, "function secret_0")] {
             let error = run(&fail, more).unwrap_err();
             let expected =
-                format!("the inputs do not satisfy the circuit: {cause} in {place} line 12");
+                format!("the inputs do not satisfy the circuit: {cause} in {location} line 12");
             assert_eq!((error.is_of_inputs(), error.to_string()), (true, expected));
         }
         // The module writes its input into the name of the function.
@@ -261,7 +262,8 @@ fn a_failed_sanity_check_is_a_wrong_input_with_its_cause_and_place() {
 #[test]
 fn modules_that_would_take_too_long_to_compile_are_refused() {
     // Each loop would need a copy of each variable.
-    let (count, variables) = (5000, "i32 ".repeat(40_000));
+    let count = 5000;
+    let variables = "i32 ".repeat(40_000);
     let uses = "(local.set 0 (i32.add (local.get 0) (local.get 39999)))";
     let function = format!(
         "(func (local {variables}) {} {uses} {})",

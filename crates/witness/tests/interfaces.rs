@@ -57,7 +57,8 @@ fn module(version: Version, inputs: &[Input], then: &str) -> Vec<u8> {
         bytes(&[&hash[..], &start.to_le_bytes(), &size.to_le_bytes()].concat()[..entry])
     };
     let table: String = inputs.iter().map(encode).collect();
-    let (prime, counter) = (bytes(CURVE.scalar_modulus()), 296 + length);
+    let prime = bytes(CURVE.scalar_modulus());
+    let counter = 296 + length;
     let [imports, exports] = of_version(version, values);
     wat::parse_str(format!(
         r#"(module
@@ -172,17 +173,18 @@ fn the_layout_agrees_with_the_generator_for_every_spelling_of_a_bus() {
         assert_eq!(low_bytes(&layout.public_inputs(json, None, CURVE).unwrap()), [1, 2, 3]);
     }
     // The count is right, so the module itself would compute with zeros for `s`.
-    let (overlap, twice) = (r#"{"p": [1, 2, 3], "p.y": [8, 9]}"#, InputError::Twice("p.y".into()));
+    let overlap = r#"{"p": [1, 2, 3], "p.y": [8, 9]}"#;
+    let twice = InputError::Twice("p.y".into());
     assert_eq!(layout.public_inputs(overlap, None, CURVE), Err(twice.clone()));
     assert_eq!(witness(&generator, overlap), Err(twice.into()));
 }
 
 #[test]
 fn a_table_can_have_more_than_256_names() {
-    let names: Vec<String> = (0..300).map(|place| format!("x{place}")).collect();
+    let names: Vec<String> = (0..300).map(|location| format!("x{location}")).collect();
     let inputs: Vec<Input> = (2..).zip(&names).map(|(start, name)| (&**name, start, 1)).collect();
     let layout = generator(NEWEST, &inputs, "").layout(301, None).unwrap();
-    let json = (0..300).rev().map(|place| format!(r#""x{place}": {}"#, place % 256));
+    let json = (0..300).rev().map(|location| format!(r#""x{location}": {}"#, location % 256));
     let json = format!("{{{}}}", json.collect::<Vec<_>>().join(","));
     let expected: Vec<u8> = (0..=255).chain(0..44).collect();
     assert_eq!(low_bytes(&layout.public_inputs(&json, None, CURVE).unwrap()), expected);
@@ -194,7 +196,8 @@ fn a_stale_sym_file_is_refused_with_the_difference() {
     let check = |names: &str, outputs: u32| {
         let line = |(label, name)| format!("{label},{label},0,main.{name}\n");
         let sym: String = (1..).zip(names.split(' ')).map(line).collect();
-        let (public_inputs, private_inputs) = (4 - outputs, sym.lines().count() as u32 - 4);
+        let public_inputs = 4 - outputs;
+        let private_inputs = sym.lines().count() as u32 - 4;
         let shape = Shape { wires: 7, outputs, public_inputs, private_inputs };
         let schema = Symbols::read_with(sym.as_bytes(), &shape).unwrap().schema;
         generator.layout(4, Some(&schema))
@@ -281,8 +284,8 @@ fn what_cannot_run_is_refused_by_name_when_it_is_compiled() {
     for name in ["init", "setInputSignal", "getWitness", "getInputSize"] {
         let mut wasm = module(NEWEST, &PLAIN, "");
         let export = [&[name.len() as u8], name.as_bytes()].concat();
-        let place = wasm.windows(export.len()).position(|bytes| bytes == export).unwrap();
-        wasm[place + 1] = b'_';
+        let location = wasm.windows(export.len()).position(|bytes| bytes == export).unwrap();
+        wasm[location + 1] = b'_';
         assert!(refused(&wasm).contains(&format!("`{name}` is missing")), "{name}");
     }
 }
@@ -301,8 +304,8 @@ fn a_failure_of_the_machine_is_not_blamed_on_the_file() {
     let mut shell = Command::new("sh");
     let output =
         shell.args(["-c", script]).arg(std::env::current_exe().unwrap()).bounded_output().unwrap();
-    let names_it = String::from_utf8_lossy(&output.stdout).contains("MemoryDenyWriteExecute");
-    assert!(output.status.success() && names_it, "{output:?}");
+    let is_named = String::from_utf8_lossy(&output.stdout).contains("MemoryDenyWriteExecute");
+    assert!(output.status.success() && is_named, "{output:?}");
 }
 
 fn fixture(name: &str) -> PathBuf {
@@ -319,7 +322,8 @@ fn a_module_without_the_table_is_asked_by_name() {
     for folder in ["circom/bn128/age_check", "circom/bls12381/age_check"].map(fixture) {
         let read = |name: &str| fs::read(folder.join(name)).unwrap();
         let generator = Generator::compile(&read("own.wasm"), Limits::default()).unwrap();
-        let (json, mut names) = (String::from_utf8(read("input.json")).unwrap(), schema(&folder));
+        let json = String::from_utf8(read("input.json")).unwrap();
+        let mut names = schema(&folder);
         for schema in [None, Some(&names)] {
             let witness = generator.witness_of(&json, schema, None).unwrap();
             let mut file = Cursor::new(Vec::new());

@@ -19,11 +19,13 @@ const HIDDEN: u64 = 0x2545_f491_4f6c_dd1d;
 /// How often the secret is in the writable memory of this process.
 fn traces() -> usize {
     let mut memory = File::open("/proc/self/mem").unwrap();
-    let (mut found, mut page) = (0, vec![0; 4096 + 7]);
+    let mut found = 0;
+    let mut page = vec![0; 4096 + 7];
     for line in fs::read_to_string("/proc/self/maps").unwrap().lines() {
         let mut parts = line.split([' ', '-']);
         let mut address = || u64::from_str_radix(parts.next().unwrap(), 16).unwrap();
-        let (begin, end) = (address(), address());
+        let begin = address();
+        let end = address();
         if !parts.next().unwrap().starts_with("rw") {
             continue;
         }

@@ -8,7 +8,7 @@
 //! A member is not removed while it may hold the last copy of a required file, unless the operator
 //! accepts the loss.
 
-use super::files::{AcceptedLoss, BlobError, Blobs, Census};
+use super::files::{AcceptedLoss, BlobError, Blobs, ReplicaReport};
 use super::raft_node::{Administer, RaftNodeHandle};
 use super::visitors::Visitors;
 use crate::runtime::{AskError, RequestLimit};
@@ -27,7 +27,7 @@ const STATUS_LIMIT: Duration = Duration::from_secs(5);
 /// A member that does not answer a probe within this time is unreachable.
 const PROBE_LIMIT: Duration = Duration::from_secs(1);
 /// How long a census of the files may take.
-const CENSUS_LIMIT: Duration = Duration::from_secs(12);
+const REPLICA_REPORT_LIMIT: Duration = Duration::from_secs(12);
 /// How long a change may take. A new voter must catch up first.
 const CHANGE_LIMIT: Duration = Duration::from_secs(60);
 /// The most requests at once.
@@ -58,7 +58,7 @@ pub struct MemberView {
     /// The address of its Raft port.
     pub raft_address: String,
     /// Whether it votes.
-    pub standing: MemberRole,
+    pub role: MemberRole,
     /// Whether it answered this query.
     pub is_reachable: bool,
     /// Its last report, if there was ever one.
@@ -233,8 +233,8 @@ impl ClusterService {
     }
 
     /// Which members lack which files.
-    pub async fn files(&self) -> Result<Census, ClusterError> {
-        self.requests.run(CENSUS_LIMIT, self.census()).await?
+    pub async fn files(&self) -> Result<ReplicaReport, ClusterError> {
+        self.requests.run(REPLICA_REPORT_LIMIT, self.replica_report()).await?
     }
 
     /// Accepts the loss of the required files that no member has.
@@ -285,37 +285,40 @@ impl ClusterService {
         Ok(self.node.administer(change, CHANGE_LIMIT).await??)
     }
 
-    async fn census(&self) -> Result<Census, ClusterError> {
+    async fn replica_report(&self) -> Result<ReplicaReport, ClusterError> {
         let members = self.raft.members();
-        let answers = ask(&self.raft, members.iter().map(|member| member.id), None).await;
-        let members = members.into_iter().map(|it| (it.id, it.name, answers.contains_key(&it.id)));
-        let census = self.blobs.census(members.collect()).await;
+        let responses = ask(&self.raft, members.iter().map(|member| member.id), None).await;
+        let members = members
+            .into_iter()
+            .map(|member| (member.id, member.name, responses.contains_key(&member.id)));
+        let replica_report = self.blobs.replica_report(members.collect()).await;
         let uncounted =
             |why| AdminError::Unavailable(format!("the files cannot be counted: {why}"));
-        Ok(census.map_err(uncounted)?)
+        Ok(replica_report.map_err(uncounted)?)
     }
 
     /// A census for a change. Other nodes than the leader refuse before they ask the members.
-    async fn census_of_leader(&self) -> Result<Census, ClusterError> {
+    async fn replica_report_of_leader(&self) -> Result<ReplicaReport, ClusterError> {
         if self.raft.status().role != zkpnet_raft::Role::Leader {
             return Err(AdminError::NotLeader { leader: None }.into());
         }
-        self.census().await
+        self.replica_report().await
     }
 
     async fn last_copies_on(&self, member: NodeId) -> Result<Vec<UsedBlob>, ClusterError> {
-        let census = self.census_of_leader().await?;
+        let replica_report = self.replica_report_of_leader().await?;
         // Raft refuses to remove the only member.
-        if census.members.len() < 2 {
+        if replica_report.members.len() < 2 {
             return Ok(Vec::new());
         }
         let unknown = || AdminError::Unavailable("no other member lists its files".to_owned());
-        Ok(census.last_copies_on(member).ok_or_else(unknown)?)
+        Ok(replica_report.last_copies_on(member).ok_or_else(unknown)?)
     }
 
     async fn record_loss(&self) -> Result<AcceptedLoss, ClusterError> {
-        let (blobs, census) = (&self.blobs, self.census_of_leader().await?);
-        if let Some(member) = census.members.iter().find(|member| member.error.is_some()) {
+        let blobs = &self.blobs;
+        let replica_report = self.replica_report_of_leader().await?;
+        if let Some(member) = replica_report.members.iter().find(|member| member.error.is_some()) {
             let reason = format!(
                 "{} may have copies, and has not listed its files: start it, or remove it first",
                 member.name
@@ -326,7 +329,7 @@ impl ClusterService {
             let reason = "the leader is still recording the files of an earlier release: try again";
             return Err(AdminError::Unavailable(reason.to_owned()).into());
         }
-        let accepted = blobs.accept_loss(census.nowhere()).await;
+        let accepted = blobs.accept_loss(replica_report.nowhere()).await;
         Ok(accepted.map_err(|error| match error {
             BlobError::Propose(error) => admin_error(error),
             other => AdminError::Unavailable(other.to_string()),
@@ -336,14 +339,14 @@ impl ClusterService {
 
 async fn view(raft: &RaftService) -> ClusterView {
     let members = raft.members();
-    let answers = ask(raft, members.iter().map(|member| member.id), None).await;
-    let fresh = || answers.values().map(|(report, _)| report);
+    let responses = ask(raft, members.iter().map(|member| member.id), None).await;
+    let fresh = || responses.values().map(|(report, _)| report);
     // The newest entry that all answering members have applied. Each of them knows its state hash
     // after it.
     let compared_at = fresh().map(|report| report.applied).min();
     let newest = fresh().map(|report| report.applied).max();
     let hashes = match compared_at {
-        Some(index) => ask(raft, answers.keys().copied(), Some(index)).await,
+        Some(index) => ask(raft, responses.keys().copied(), Some(index)).await,
         None => BTreeMap::new(),
     };
     let hashes: BTreeMap<_, _> =
@@ -355,15 +358,15 @@ async fn view(raft: &RaftService) -> ClusterView {
     };
     let mut last_said = raft.reports();
     let shown = members.iter().map(|member| {
-        let answer = answers.get(&member.id).map(|(report, _)| report.clone());
-        let is_reachable = answer.is_some();
-        let report = answer.or_else(|| last_said.remove(&member.id).map(|(report, _)| report));
+        let response = responses.get(&member.id).map(|(report, _)| report.clone());
+        let is_reachable = response.is_some();
+        let report = response.or_else(|| last_said.remove(&member.id).map(|(report, _)| report));
         let applied = report.as_ref().map(|report| report.applied.0);
         MemberView {
             node: member.id,
             name: member.name.clone(),
             raft_address: member.address.clone(),
-            standing: member.standing,
+            role: member.role,
             is_reachable,
             lag: newest.zip(applied).map(|(newest, applied)| newest.0.saturating_sub(applied)),
             leader: report.as_ref().and_then(|report| name_of(report.leader?)),
@@ -411,8 +414,8 @@ async fn ask(
                 (raft.report(), hash_at.and_then(|index| raft.state_hash_at(index))),
             ));
         }
-        let answer = tokio::time::timeout(PROBE_LIMIT, raft.report_of(node, hash_at)).await;
-        Some((node, answer.ok()??))
+        let response = tokio::time::timeout(PROBE_LIMIT, raft.report_of(node, hash_at)).await;
+        Some((node, response.ok()??))
     });
     join_all(asked).await.into_iter().flatten().collect()
 }
@@ -427,7 +430,8 @@ async fn change(
     service: &ClusterService,
     change: ChangeCluster,
 ) -> Result<Option<NodeId>, ClusterError> {
-    let (raft, node) = (&service.raft, &service.node);
+    let raft = &service.raft;
+    let node = &service.node;
     let change = match change {
         ChangeCluster::TransferLeader { to } => {
             Administer::TransferLeadership { to: to.map(|to| find(raft, &to)).transpose()? }

@@ -166,7 +166,7 @@ fn successor(
     is_better: impl Fn(&PeerReport) -> bool,
 ) -> Option<NodeId> {
     let reports = raft.peer_reports();
-    let voters = raft.members().into_iter().filter(|member| member.standing == MemberRole::Voter);
+    let voters = raft.members().into_iter().filter(|member| member.role == MemberRole::Voter);
     let candidates = voters.filter_map(|member| {
         let (report, age) = reports.get(&member.id)?;
         let is_good = *age <= RaftService::REPORT_AGE_MAX

@@ -15,7 +15,7 @@ use crate::coordinator::tasks::{
     Accepted, BatchError, CheckedRequest, CircuitReplaced, Receipt, Statement, Stored, TaskError,
     TasksHandle, traced,
 };
-use crate::runtime::Party;
+use crate::runtime::QuotaOwner;
 use futures_util::stream::{self, StreamExt as _};
 use std::sync::Arc;
 use std::time::Duration;
@@ -68,11 +68,11 @@ pub enum BatchRefusal {
 
 impl BatchRefusal {
     fn is_for_missing_key(&self) -> bool {
-        let is_it =
+        let is_wanted =
             |error: &RequestError| matches!(error, RequestError::Task(TaskError::NoKeyYet(_)));
         match self {
-            Self::Whole(error) => is_it(error),
-            Self::Requests(all) => all.iter().any(|(_, error)| is_it(error)),
+            Self::Whole(error) => is_wanted(error),
+            Self::Requests(all) => all.iter().any(|(_, error)| is_wanted(error)),
         }
     }
 }
@@ -96,7 +96,8 @@ pub struct Intake<'a> {
 impl Intake<'_> {
     /// The tasks of the request that has used an idempotency key.
     pub async fn earlier(self, key: Option<&IdempotencyKey>) -> Option<Vec<TaskId>> {
-        let (key, raft) = (key?, self.raft);
+        let key = key?;
+        let raft = self.raft;
         // A new leader may not have applied its predecessor's last tasks yet.
         if !self.catch_up.is_current(raft) && leading_term(&raft.leadership()).is_some() {
             self.catch_up.wait(raft).await;
@@ -113,7 +114,7 @@ impl Intake<'_> {
     ) -> Result<UserCircuitView, RequestError> {
         let of_task = |all: Vec<TaskId>| self.circuits.version_of(*all.first()?);
         if let Some(view) =
-            self.earlier(key).await.and_then(of_task).filter(|it| it.circuit.id == *id)
+            self.earlier(key).await.and_then(of_task).filter(|details| details.circuit.id == *id)
         {
             return Ok(view);
         }
@@ -158,10 +159,11 @@ impl Intake<'_> {
     pub async fn earlier_of(self, batch: &Batch) -> Vec<Option<TaskId>> {
         let of_batch = self.earlier(batch.idempotency_key.as_ref()).await.unwrap_or_default();
         // A further request only has to reach the ledger, which finds the conflict.
-        let (mut of_batch, mut all) = (of_batch.into_iter().cycle(), Vec::new());
+        let mut of_batch = of_batch.into_iter().cycle();
+        let mut all = Vec::new();
         for request in &batch.requests {
             all.push(match &request.idempotency_key {
-                Some(key) => self.earlier(Some(key)).await.and_then(|it| it.first().copied()),
+                Some(key) => self.earlier(Some(key)).await.and_then(|tasks| tasks.first().copied()),
                 None => of_batch.next(),
             });
         }
@@ -204,22 +206,23 @@ impl Intake<'_> {
         earlier: Vec<Option<TaskId>>,
         span: TraceContext,
     ) -> Result<Stored<BatchReceipt>, BatchRefusal> {
-        let has_key = |place: usize| batch.requests[place].idempotency_key.is_some();
+        let has_key = |position: usize| batch.requests[position].idempotency_key.is_some();
         let mut all = self.check_all(self.client(batch.requests.len() > 1), batch, earlier).await?;
         let witnesses: Vec<_> = all.iter_mut().filter_map(|new| new.witness.take()).collect();
         // The requests that share the key of the batch come first, and the first one holds it.
         let mut all: Vec<(usize, CheckedRequest)> = all.into_iter().enumerate().collect();
-        all.sort_by_key(|(place, _)| has_key(*place));
-        if let Some((_, first)) = all.first_mut().filter(|(place, _)| !has_key(*place)) {
+        all.sort_by_key(|(position, _)| has_key(*position));
+        if let Some((_, first)) = all.first_mut().filter(|(position, _)| !has_key(*position)) {
             first.key.clone_from(&batch.idempotency_key);
         }
-        let sent: Vec<(usize, TaskId)> = all.iter().map(|(place, new)| (*place, new.id)).collect();
-        let refusal = |BatchError { place, error }| {
+        let sent: Vec<(usize, TaskId)> =
+            all.iter().map(|(position, new)| (*position, new.id)).collect();
+        let refusal = |BatchError { position, error }| {
             let is_of_key =
                 matches!(error, TaskError::IdempotencyConflict | TaskError::NotComparable(_));
-            let is_own = |place: &usize| !is_of_key || has_key(*place);
-            match place.map(|place| sent[place].0).filter(is_own) {
-                Some(place) => BatchRefusal::Requests(vec![(place, error.into())]),
+            let is_own = |position: &usize| !is_of_key || has_key(*position);
+            match position.map(|position| sent[position].0).filter(is_own) {
+                Some(position) => BatchRefusal::Requests(vec![(position, error.into())]),
                 None => error.into(),
             }
         };
@@ -250,25 +253,27 @@ impl Intake<'_> {
             self.check(client, request, earlier, idempotency_key.is_some())
         });
         let mut checks = std::pin::pin!(checks.buffered(threads).enumerate());
-        let (mut all, mut wrong, mut used) = (Vec::new(), Vec::new(), Duration::ZERO);
-        while let Some((place, checked)) = checks.next().await {
+        let mut all = Vec::new();
+        let mut wrong = Vec::new();
+        let mut used = Duration::ZERO;
+        while let Some((position, checked)) = checks.next().await {
             let mut is_late = false;
             match checked {
                 Ok((new, cpu_time)) => {
                     used += cpu_time;
                     all.push(new);
                 }
-                Err(error) if is_of_request(&error) => wrong.push((place, error)),
+                Err(error) if is_of_request(&error) => wrong.push((position, error)),
                 Err(RequestError::Circuit(CircuitError::Overloaded(_))) if !used.is_zero() => {
                     is_late = true;
                 }
                 Err(error) if wrong.is_empty() => {
-                    return Err(BatchRefusal::Requests(vec![(place, error)]));
+                    return Err(BatchRefusal::Requests(vec![(position, error)]));
                 }
                 Err(_) => break,
             }
             // CPU time does not depend on the load, so no retry would fare better.
-            let done = place as u32 + u32::from(!is_late);
+            let done = position as u32 + u32::from(!is_late);
             let fitting = time.div_duration_f64(used / done.max(1)) * threads as f64;
             let needed = requests.len() as f64 / if is_late { 1.0 } else { SAMPLE_ERROR };
             let is_too_long = (done >= SAMPLE || is_late) && fitting < needed;
@@ -299,7 +304,8 @@ impl Intake<'_> {
             RequestInput::Circuit { name, inputs } => (name, inputs),
         };
         let circuit = circuit_of(self.tenant, name);
-        let circuit = circuit.map_err(|it| RequestError::invalid("circuit", it.to_string()))?;
+        let circuit =
+            circuit.map_err(|error| RequestError::invalid("circuit", error.to_string()))?;
         let circuits = self.circuits;
         let digest = match idempotency_key.is_some() || has_key_of_batch {
             true => Some(circuits.digest_of(client, inputs, options.clone()).await?),
@@ -320,7 +326,8 @@ impl Intake<'_> {
         }
         let (found, cpu_time) = circuits.check_for(client, &circuit, inputs).await?;
         self.require_current().await?;
-        let (input, public_inputs) = (found.input, found.public_inputs);
+        let input = found.input;
+        let public_inputs = found.public_inputs;
         let new = new(Statement::User { circuit, input, public_inputs });
         let hold = |witness| self.tasks.witnesses().hold(self.tenant, new.id, witness);
         let witness = found.witness.and_then(hold);
@@ -348,7 +355,7 @@ impl Intake<'_> {
         WaitingClient {
             key: self.api_key,
             is_batch,
-            ..WaitingClient::new(Party::Tenant(self.tenant))
+            ..WaitingClient::new(QuotaOwner::Tenant(self.tenant))
         }
     }
 }

@@ -35,8 +35,9 @@ pub(super) async fn audit_next(
         ledger.circuits().chain(ledger.former_keys()).chain(kept).find(is_open).cloned()
     });
     let Some(key) = next else { return Audit::NothingLeft };
-    let (circuit, proving_key, verifying_key) =
-        (key.id.clone(), key.proving_key, key.verifying_key);
+    let circuit = key.id.clone();
+    let proving_key = key.proving_key;
+    let verifying_key = key.verifying_key;
     // The file of a replaced key may be gone.
     let is_current = raft.with_ledger(|ledger| ledger.circuit(&circuit) == Some(&key));
     // Only a `.zkey` lists its contributions.
@@ -67,6 +68,9 @@ fn weakness(key: &Circuit, files: Option<&Store>) -> Option<String> {
     let of_points = Verifier::from_points(verifier.points()).err().filter(LoadError::is_forgeable);
     of_points.map(|error| error.to_string()).or_else(|| {
         let path = files?.path(&key.proving_key);
-        check_key_secret(&path).err().filter(|it| it.is_forgeable()).map(|refusal| refusal.reason)
+        check_key_secret(&path)
+            .err()
+            .filter(|error| error.is_forgeable())
+            .map(|refusal| refusal.reason)
     })
 }

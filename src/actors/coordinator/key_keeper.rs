@@ -18,7 +18,8 @@ use super::raft_node::{
 };
 use crate::coordinator::requirements::Requirements;
 use crate::runtime::{
-    Address, Ask, AskError, CpuPool, JobError, Party, Supervised, SupervisorHandle, on_own_threads,
+    Address, Ask, AskError, CpuPool, JobError, QuotaOwner, Supervised, SupervisorHandle,
+    on_own_threads,
 };
 use actix::{Actor, ActorFutureExt, AsyncContext, Context, Handler, Message, SpawnHandle};
 use getrandom::SysRng;
@@ -53,7 +54,7 @@ pub trait KeygenExecutor: Send + Sync + 'static {
 }
 
 /// Makes a party's key on as many threads as the global rayon pool has, or on its share of them.
-struct OwnThreads(Party);
+struct OwnThreads(QuotaOwner);
 
 impl KeygenExecutor for OwnThreads {
     fn run(&self, work: &mut (dyn FnMut() + Send)) {
@@ -67,21 +68,21 @@ impl KeygenExecutor for OwnThreads {
 pub struct KeyMaker {
     /// Each of its threads waits for a key that is being made.
     pool: CpuPool,
-    workshop: Option<Arc<dyn KeygenExecutor>>,
+    executor: Option<Arc<dyn KeygenExecutor>>,
 }
 
 impl From<CpuPool> for KeyMaker {
     /// Keys are made on threads of their own.
     fn from(pool: CpuPool) -> Self {
-        Self { pool, workshop: None }
+        Self { pool, executor: None }
     }
 }
 
 impl KeyMaker {
     /// Makes keys in `workshop`.
     #[must_use]
-    pub fn within(self, workshop: Arc<dyn KeygenExecutor>) -> Self {
-        Self { workshop: Some(workshop), ..self }
+    pub fn within(self, executor: Arc<dyn KeygenExecutor>) -> Self {
+        Self { executor: Some(executor), ..self }
     }
 }
 
@@ -89,7 +90,7 @@ pub struct KeyKeeper {
     parts: Parts,
     is_leading: bool,
     /// The parties for which a key is being provided.
-    providing: BTreeSet<Party>,
+    providing: BTreeSet<QuotaOwner>,
     /// Whether a key is being examined.
     is_busy: bool,
     is_woken: bool,
@@ -133,7 +134,9 @@ impl KeyKeeper {
         preload: Vec<CircuitId>,
         requirements: Requirements,
     ) -> KeyKeeperHandle {
-        let (maker, made, in_progress) = (maker.into(), Arc::default(), InProgress::default());
+        let maker = maker.into();
+        let made = Arc::default();
+        let in_progress = InProgress::default();
         let shown = Arc::clone(&in_progress);
         let blobs = Blobs::new(raft.clone(), peers);
         let parts =
@@ -173,18 +176,20 @@ impl KeyKeeper {
             let missing = parts.preload.iter().filter(|id| ledger.circuit(id).is_none());
             let ids = missing.chain(ledger.wanted_circuits()).filter(|id| !set_aside.contains(*id));
             let next = ids.filter_map(|id| {
-                let party = Some(owner_of(id)).filter(|party| !providing.contains(party))?;
+                let quota_owner =
+                    Some(owner_of(id)).filter(|quota_owner| !providing.contains(quota_owner))?;
                 let wanted = KeylessCircuit::find(ledger, id)?;
-                providing.insert(party);
+                providing.insert(quota_owner);
                 Some((id.clone(), wanted))
             });
             next.collect()
         });
         for (id, wanted) in next {
-            let (parts, party) = (self.parts.clone(), owner_of(&id));
+            let parts = self.parts.clone();
+            let quota_owner = owner_of(&id);
             let work = actix::fut::wrap_future(async move { parts.provide(id, wanted).await });
             context.spawn(work.map(move |progress, keeper: &mut Self, context| {
-                keeper.providing.remove(&party);
+                keeper.providing.remove(&quota_owner);
                 keeper.go_on(progress, context);
             }));
         }
@@ -209,8 +214,10 @@ impl KeyKeeper {
             return;
         }
         self.is_busy = true;
-        let (raft, peers) = (self.parts.raft.clone(), self.parts.blobs.peers().clone());
-        let (audited, passed_over) = (Arc::clone(&self.audited), self.passed_over.clone());
+        let raft = self.parts.raft.clone();
+        let peers = self.parts.blobs.peers().clone();
+        let audited = Arc::clone(&self.audited);
+        let passed_over = self.passed_over.clone();
         let work = async move {
             let is_seen = |key: &Digest| audited.contains(key) || passed_over.contains(key);
             audit_next(&raft, &peers, is_seen).await
@@ -321,7 +328,9 @@ impl Parts {
         id: &CircuitId,
         wanted: KeylessCircuit,
     ) -> Result<Result<Option<(Circuit, Pin)>, String>, JobError> {
-        let (earlier, raft, own_id) = (Arc::clone(&self.made), self.raft.clone(), id.clone());
+        let earlier = Arc::clone(&self.made);
+        let raft = self.raft.clone();
+        let own_id = id.clone();
         let is_needed = move |id: &CircuitId| {
             let is_missing = |ledger: &Ledger| {
                 ledger.circuit(id).is_none() && KeylessCircuit::find(ledger, id).is_some()
@@ -329,11 +338,11 @@ impl Parts {
             leading_term(&raft.leadership()).is_some() && raft.with_ledger(is_missing)
         };
         let provide = move |store: &Store,
-                            workshop: &dyn KeygenExecutor,
+                            executor: &dyn KeygenExecutor,
                             progress: &KeygenProgress| match &wanted {
             _ if !is_needed(&own_id) => Ok(None),
             KeylessCircuit::BuiltIn(spec) => {
-                let key = find_or_make(store, workshop, spec, progress);
+                let key = find_or_make(store, executor, spec, progress);
                 key.and_then(|key| keep(store, &own_id, &key))
                     .map(Some)
                     .map_err(|error| error.to_string())
@@ -346,7 +355,7 @@ impl Parts {
                 {
                     return Ok(Some((made, pin)));
                 }
-                let (made, pin) = make_for_user(store, workshop, circuit, progress)?;
+                let (made, pin) = make_for_user(store, executor, circuit, progress)?;
                 // The key of constraints that were damaged after their check would prove nothing.
                 let constraints = store.open(BlobId::file(circuit.constraints.digest));
                 constraints.map_err(|error| error.to_string())?;
@@ -364,12 +373,15 @@ impl Parts {
         work: impl FnOnce(&Store, &dyn KeygenExecutor, &KeygenProgress) -> T + Send + 'static,
     ) -> Result<T, JobError> {
         let progress = Arc::new(KeygenProgress::default());
-        let (store, shown) = (self.blobs.peers().store().clone(), Arc::clone(&progress));
-        let (circuit, party) = (id.as_str(), owner_of(id));
+        let store = self.blobs.peers().store().clone();
+        let shown = Arc::clone(&progress);
+        let circuit = id.as_str();
+        let quota_owner = owner_of(id);
         self.in_progress.lock().insert(circuit.to_owned(), Arc::clone(&progress));
-        let pool = self.maker.pool.acting_for(party);
-        let workshop = self.maker.workshop.clone().unwrap_or_else(|| Arc::new(OwnThreads(party)));
-        let mut making = std::pin::pin!(pool.run(move || work(&store, &*workshop, &progress)));
+        let pool = self.maker.pool.acting_for(quota_owner);
+        let executor =
+            self.maker.executor.clone().unwrap_or_else(|| Arc::new(OwnThreads(quota_owner)));
+        let mut making = std::pin::pin!(pool.run(move || work(&store, &*executor, &progress)));
         loop {
             match tokio::time::timeout(PROGRESS_PAUSE, making.as_mut()).await {
                 Ok(made) => {
@@ -402,7 +414,7 @@ impl KeylessCircuit {
 /// Makes a key for a circuit that a user added without one.
 fn make_for_user(
     store: &Store,
-    workshop: &dyn KeygenExecutor,
+    executor: &dyn KeygenExecutor,
     circuit: &UserCircuit,
     progress: &KeygenProgress,
 ) -> Result<(Circuit, Pin), String> {
@@ -421,25 +433,26 @@ fn make_for_user(
         made = circom::make_key(&constraints, file, progress, &Stop::new())
             .map_err(|error| error.to_string());
     };
-    workshop.run(&mut make);
+    executor.run(&mut make);
     made?;
     let pin = draft.finish().map_err(|error| error.to_string())?;
     let verifier = circom::verifier_of_key(&pin.path()).map_err(|error| error.to_string())?;
-    let (constraints, zkey) = (circuit.constraints.digest, pin.digest());
+    let constraints = circuit.constraints.digest;
+    let zkey = pin.digest();
     Ok((circuits::registration(&circuit.id, constraints, zkey, &verifier, KeyOrigin::Dev), pin))
 }
 
 fn find_or_make(
     store: &Store,
-    workshop: &dyn KeygenExecutor,
+    executor: &dyn KeygenExecutor,
     spec: &'static CircuitSpec,
     progress: &KeygenProgress,
 ) -> Result<ProvingKey, KeyError> {
-    store.adopt_key(spec)?.map_or_else(|| make(workshop, spec, progress), Ok)
+    store.adopt_key(spec)?.map_or_else(|| make(executor, spec, progress), Ok)
 }
 
 fn make(
-    workshop: &dyn KeygenExecutor,
+    executor: &dyn KeygenExecutor,
     spec: &'static CircuitSpec,
     progress: &KeygenProgress,
 ) -> Result<ProvingKey, KeyError> {
@@ -451,7 +464,7 @@ fn make(
     let mut made = None;
     let mut make =
         || made = Some(ProvingKey::generate_with(spec, &mut UnwrapErr(SysRng), progress));
-    workshop.run(&mut make);
+    executor.run(&mut make);
     // If the workshop did not run the work, the key is made here.
     let key =
         made.unwrap_or_else(|| ProvingKey::generate_with(spec, &mut UnwrapErr(SysRng), progress))?;
@@ -663,10 +676,10 @@ impl Parts {
         }
         let _pin = self.upload_from_bucket(key).await.map_err(|error| unavailable(&error))?;
         let own_id = id.clone();
-        let provided = self.watched(&id, move |store, workshop, progress| {
+        let provided = self.watched(&id, move |store, executor, progress| {
             let key = match key {
                 Some(digest) => store.chosen_key(spec, &digest),
-                None => make(workshop, spec, progress),
+                None => make(executor, spec, progress),
             };
             keep(store, &own_id, &key?)
         });

@@ -34,7 +34,7 @@ pub mod archivist;
 pub mod catch_up;
 pub mod circuits;
 pub mod cluster_service;
-pub mod disk_room;
+pub mod disk_space;
 pub mod files;
 pub mod handover;
 pub mod held_inputs;

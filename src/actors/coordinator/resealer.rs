@@ -56,14 +56,17 @@ pub async fn check_change(
     old: &DataKey,
     new: &DataKey,
 ) -> Result<(), String> {
-    let (reports, first) = (service.reports(), new.key_fingerprint());
+    let reports = service.reports();
+    let first = new.key_fingerprint();
     for member in service.members() {
         let facts = reports.get(&member.id).map(|(report, _)| report.facts.clone());
-        let (name, facts) = (member.name, facts.unwrap_or_default());
+        let name = member.name;
+        let facts = facts.unwrap_or_default();
         if facts.sealing_key.is_some_and(|print| !new.has(&print)) {
             return Err(format!("storage.key_file lacks the key with which {name} seals"));
         }
-        let has_first = facts.data_keys.is_some_and(|all| all.split(',').any(|it| it == first));
+        let has_first =
+            facts.data_keys.is_some_and(|all| all.split(',').any(|key_id| key_id == first));
         if !has_first && member.id != service.node() && first != old.key_fingerprint() {
             return Err(format!(
                 "{name} has not reported the first key of storage.key_file; a new key must be the \
@@ -74,7 +77,9 @@ pub async fn check_change(
     let drops_one = old.key_fingerprints().split(',').any(|print| !new.has(print));
     if !new.has(&old.key_fingerprint()) || drops_one && is_still_needed(raft, old, new).await? {
         // A slow submission may have arrived after the leader's pass.
-        let (raft, service, data_key) = (raft.clone(), service.clone(), old.clone());
+        let raft = raft.clone();
+        let service = service.clone();
+        let data_key = old.clone();
         let resealer = Resealer { raft, service, data_key };
         if resealer.may_reseal(&first) {
             resealer.pass().await;
@@ -97,9 +102,11 @@ pub async fn is_still_needed(
     };
     let mut after = None;
     loop {
-        let (tasks, last) = raft.with_ledger(|it| it.open_tasks_after(after, TASKS_AT_ONCE));
+        let (tasks, last) =
+            raft.with_ledger(|ledger| ledger.open_tasks_after(after, TASKS_AT_ONCE));
         for task in tasks {
-            let sealed = raft.body(BodyKey::Input(task)).await.map_err(|it| it.to_string())?;
+            let sealed =
+                raft.body(BodyKey::Input(task)).await.map_err(|error| error.to_string())?;
             if sealed.is_some_and(|sealed| is_lost(task, &sealed)) {
                 return Ok(true);
             }
@@ -116,8 +123,13 @@ pub async fn is_still_needed(
 /// There are few.
 fn webhook_secrets(raft: &RaftNodeHandle) -> Vec<(TenantId, WebhookId, Vec<u8>)> {
     let secrets = |webhook: &Webhook| {
-        let (tenant, id) = (webhook.tenant, webhook.id);
-        webhook.secrets.iter().map(move |it| (tenant, id, it.sealed.clone())).collect::<Vec<_>>()
+        let tenant = webhook.tenant;
+        let id = webhook.id;
+        webhook
+            .secrets
+            .iter()
+            .map(move |secret| (tenant, id, secret.sealed.clone()))
+            .collect::<Vec<_>>()
     };
     raft.with_ledger(|ledger| ledger.webhooks().flat_map(secrets).collect())
 }
@@ -152,7 +164,9 @@ impl Resealer {
     /// Checks every open task. Returns how many inputs were sealed again, or `None` if the pass
     /// could not finish or an input could not be opened.
     async fn pass(&self) -> Option<u64> {
-        let (mut after, mut resealed, mut are_all_open) = (None, 0, self.reseal_webhooks().await?);
+        let mut after = None;
+        let mut resealed = 0;
+        let mut are_all_open = self.reseal_webhooks().await?;
         loop {
             let (tasks, last) =
                 self.raft.with_ledger(|ledger| ledger.open_tasks_after(after, TASKS_AT_ONCE));

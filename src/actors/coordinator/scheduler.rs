@@ -76,7 +76,8 @@ impl SchedulerHandle {
         }
         let placement = Placement { task, attempt: Attempt(1), worker, incarnation };
         let waited = Waited { circuit: circuit.clone(), time: Duration::ZERO };
-        let (command, registry) = (lease(raft, vacancies.term, &placement), self.registry.clone());
+        let command = lease(raft, vacancies.term, &placement);
+        let registry = self.registry.clone();
         let take: TakeDecision = Box::new(move |decided| {
             hand_out(&registry, decided, placement, Some(waited));
         });
@@ -137,7 +138,8 @@ impl Scheduler {
         policy: Policy,
     ) -> SchedulerHandle {
         let enabled = Arc::new(AtomicBool::new(false));
-        let (factory_raft, factory_enabled) = (raft.clone(), Arc::clone(&enabled));
+        let factory_raft = raft.clone();
+        let factory_enabled = Arc::clone(&enabled);
         let factory_registry = registry.clone();
         let vacancies = Arc::new(watch::Sender::default());
         let vacancies_receiver = vacancies.subscribe();
@@ -183,8 +185,9 @@ impl Scheduler {
         // A waiting task may be the reason for this round. It must go before new submissions, so
         // there are no vacancies for them.
         self.vacancies.send_replace(Arc::default());
-        let (raft, registry, policy) =
-            (self.raft.clone(), self.registry.clone(), self.policy.clone());
+        let raft = self.raft.clone();
+        let registry = self.registry.clone();
+        let policy = self.policy.clone();
         let began = Instant::now();
         let work =
             actix::fut::wrap_future(async move { round(&raft, &registry, policy, term).await });
@@ -275,7 +278,10 @@ fn look(raft: &RaftNodeHandle, fleet: &[FleetMember], policy: &Policy) -> RoundS
         RoundState {
             is_in_force: ledger.policy() == policy,
             is_due: next_sweep.into_iter().chain(backoff_end).any(|due| due <= now),
-            placements: placements.into_iter().map(|it| with_wait(ledger, it, now)).collect(),
+            placements: placements
+                .into_iter()
+                .map(|placement| with_wait(ledger, placement, now))
+                .collect(),
             recalls,
             has_vacancy,
             next: events.into_iter().flatten().min(),
@@ -322,7 +328,7 @@ async fn round(
         let vacancies = NextWorkers { term, fleet, is_used: AtomicBool::new(false) };
         return Ended { next: Next::At(next), vacancies };
     }
-    let recalls = recalls.into_iter().take(ROUND_MAX).map(|it| recall(raft, term, it));
+    let recalls = recalls.into_iter().take(ROUND_MAX).map(|wanted| recall(raft, term, wanted));
     let grants = placements.into_iter().map(|(placement, waited)| async move {
         let decided = raft.propose(lease(raft, term, &placement)).await;
         hand_out(registry, decided, placement, waited)

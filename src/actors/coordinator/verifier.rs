@@ -10,8 +10,8 @@
 //! so they cannot fill it.
 
 use crate::runtime::{
-    Address, Ask, AskError, Cache, CpuPool, JobError, Party, ReplyTo, Supervised, SupervisorHandle,
-    Thread,
+    Address, Ask, AskError, Cache, CpuPool, JobError, QuotaOwner, ReplyTo, Supervised,
+    SupervisorHandle, Thread,
 };
 use actix::{Actor, Context, Handler, Message};
 use metrics::{Counter, Histogram};
@@ -76,13 +76,13 @@ impl VerifierHandle {
     /// Like [`Self::check`], within a party's share of the threads.
     pub(crate) async fn check_for(
         &self,
-        party: Party,
+        quota_owner: QuotaOwner,
         request: CheckProof,
     ) -> Result<Verdict, CheckError> {
-        let (reply, answer) = ReplyTo::channel();
-        self.1.queue(party, Pending { request, reply });
-        let answer = tokio::time::timeout(CHECK_LIMIT, answer).await;
-        answer.ok().and_then(Result::ok).ok_or(AskError::NoReply(Verifier::NAME))?
+        let (reply, response) = ReplyTo::channel();
+        self.1.queue(quota_owner, Pending { request, reply });
+        let response = tokio::time::timeout(CHECK_LIMIT, response).await;
+        response.ok().and_then(Result::ok).ok_or(AskError::NoReply(Verifier::NAME))?
     }
 }
 
@@ -93,7 +93,7 @@ struct Pending {
 }
 
 /// The proofs that can be checked together: those of one party for one key.
-type Group = (Party, Digest);
+type Group = (QuotaOwner, Digest);
 
 #[derive(Default)]
 struct Waiting(BTreeMap<Group, Queue>);
@@ -110,8 +110,8 @@ struct Queue {
 }
 
 impl Waiting {
-    fn push(&mut self, party: Party, pending: Pending) {
-        self.0.entry((party, pending.request.key)).or_default().proofs.push_back(pending);
+    fn push(&mut self, quota_owner: QuotaOwner, pending: Pending) {
+        self.0.entry((quota_owner, pending.request.key)).or_default().proofs.push_back(pending);
     }
 
     fn has_spare_job(&self, group: Group) -> bool {
@@ -144,7 +144,8 @@ impl Waiting {
     fn end(&mut self, group: Group) -> bool {
         let Some(queue) = self.0.get_mut(&group) else { return false };
         queue.threads -= 1;
-        let (is_idle, is_empty) = (queue.threads == 0, queue.proofs.is_empty());
+        let is_idle = queue.threads == 0;
+        let is_empty = queue.proofs.is_empty();
         if is_idle && is_empty && queue.jobs == 0 {
             self.0.remove(&group);
         }
@@ -196,7 +197,8 @@ pub struct Verifier(Checks);
 
 impl Verifier {
     pub async fn launch(supervisor: &SupervisorHandle, pool: CpuPool) -> VerifierHandle {
-        let (meters, prepared) = (Arc::new(Meters::new()), Arc::new(Cache::new(PREPARED_KEYS_MAX)));
+        let meters = Arc::new(Meters::new());
+        let prepared = Arc::new(Cache::new(PREPARED_KEYS_MAX));
         let checks = Checks { pool, meters, prepared, waiting: Arc::default() };
         let own = checks.clone();
         VerifierHandle(supervisor.supervise(move || Self(own.clone())).await, checks)
@@ -217,26 +219,27 @@ impl Handler<Ask<CheckProof>> for Verifier {
     type Result = ();
 
     fn handle(&mut self, ask: Ask<CheckProof>, _: &mut Self::Context) {
-        self.0.queue(Party::Node, Pending { request: ask.message, reply: ask.reply });
+        self.0.queue(QuotaOwner::Node, Pending { request: ask.message, reply: ask.reply });
     }
 }
 
 impl Checks {
-    fn queue(&self, party: Party, pending: Pending) {
-        let (checks, key) = (self.clone(), pending.request.key);
+    fn queue(&self, quota_owner: QuotaOwner, pending: Pending) {
+        let checks = self.clone();
+        let key = pending.request.key;
         // The lock is held until the proof is queued, because the job looks for it there.
         let mut waiting = self.waiting.lock();
-        if waiting.has_spare_job((party, key)) {
-            return waiting.push(party, pending);
+        if waiting.has_spare_job((quota_owner, key)) {
+            return waiting.push(quota_owner, pending);
         }
         let job = move || {
-            checks.waiting.lock().start_job((party, key));
-            checks.check(party, key);
+            checks.waiting.lock().start_job((quota_owner, key));
+            checks.check(quota_owner, key);
         };
-        match self.pool.acting_for(party).queue(job) {
+        match self.pool.acting_for(quota_owner).queue(job) {
             Ok(()) => {
-                waiting.add_job((party, key));
-                waiting.push(party, pending);
+                waiting.add_job((quota_owner, key));
+                waiting.push(quota_owner, pending);
             }
             Err(error) => {
                 drop(waiting);
@@ -248,25 +251,26 @@ impl Checks {
 
     /// Checks waiting proofs of a party for one key. If that panics, their callers see that no
     /// answer comes.
-    fn check(&self, party: Party, key: Digest) {
+    fn check(&self, quota_owner: QuotaOwner, key: Digest) {
         loop {
-            let Some(batch) = self.waiting.lock().take((party, key)) else { return };
-            drop(catch_unwind(AssertUnwindSafe(|| self.answer(party, key, batch))));
-            let (checks, pool) = (self.clone(), self.pool.acting_for(party));
+            let Some(batch) = self.waiting.lock().take((quota_owner, key)) else { return };
+            drop(catch_unwind(AssertUnwindSafe(|| self.answer(quota_owner, key, batch))));
+            let checks = self.clone();
+            let pool = self.pool.acting_for(quota_owner);
             // Other keys get their turn before the rest, unless there is no room for its job.
-            let has_rest = self.waiting.lock().end((party, key));
-            if !has_rest || pool.queue(move || checks.check(party, key)).is_ok() {
+            let has_rest = self.waiting.lock().end((quota_owner, key));
+            if !has_rest || pool.queue(move || checks.check(quota_owner, key)).is_ok() {
                 return;
             }
         }
     }
 
-    fn answer(&self, party: Party, key: Digest, mut batch: Vec<Pending>) {
+    fn answer(&self, quota_owner: QuotaOwner, key: Digest, mut batch: Vec<Pending>) {
         batch.retain(|pending| pending.reply.is_awaited());
         let began = Instant::now();
         let Some(first) = batch.first() else { return };
         let prepare = || VerifyingKey::from_ledger(&first.request.key_bytes).map(Arc::new);
-        let verdicts = match self.prepared.get_or_make(key, party, prepare) {
+        let verdicts = match self.prepared.get_or_make(key, quota_owner, prepare) {
             Ok(key) => check_with(&key, &batch),
             Err(error) => vec![Err(error); batch.len()],
         };

@@ -181,7 +181,8 @@ impl Webhooks {
         let is_allowed: fn(IpAddr) -> bool = if allows_private { |_| true } else { is_public };
         let client = RestrictedClient::new(authorities, is_allowed, connections_max)?;
         let sender = Sender { raft: raft.clone(), client, data_key: data_key.clone(), write_body };
-        let (factory_raft, sender) = (raft.clone(), Arc::new(sender));
+        let factory_raft = raft.clone();
+        let sender = Arc::new(sender);
         let factory = move || Self {
             raft: factory_raft.clone(),
             sender: Arc::clone(&sender),
@@ -353,11 +354,11 @@ fn choose(
         let of_tenant = of_tenants.entry(webhook.tenant).or_default();
         let of_webhook = busy.range(DeliveryId::all_of(webhook.tenant, webhook.id)).count();
         // A tenant leaves as many places free as it uses, so that others always find some.
-        let room = free.saturating_sub(*of_tenant).div_ceil(2);
-        let room = room.min(windows.of(webhook).saturating_sub(of_webhook));
+        let capacity = free.saturating_sub(*of_tenant).div_ceil(2);
+        let capacity = capacity.min(windows.of(webhook).saturating_sub(of_webhook));
         let idle = deliveries.filter(|delivery| !busy.contains(&delivery.id));
         let before = chosen.len();
-        chosen.extend(idle.take(room).map(|delivery| {
+        chosen.extend(idle.take(capacity).map(|delivery| {
             let ended = delivery.about.as_ref().and_then(|end| {
                 let task = ledger.task(end.task).filter(|task| task.status() == end.status)?;
                 let mut task = task.clone();
@@ -387,19 +388,20 @@ impl Sender {
             *proof = self.raft.body(BodyKey::Proof(task.id)).await.ok().flatten();
         }
         // Without its proof, a completed task would look whole. The message then names it only.
-        due.ended.take_if(|it| it.task.status() == TaskStatus::Completed && it.proof.is_none());
+        due.ended
+            .take_if(|ended| ended.task.status() == TaskStatus::Completed && ended.proof.is_none());
         let MessageBody { text, has_task } = (self.write_body)(&due.delivery, due.ended.as_ref());
-        let answer = match self.request(&due, text) {
+        let response = match self.request(&due, text) {
             Ok(request) => {
                 let sent = self.client.send(due.webhook.tenant.0, request, SEND_LIMIT).await;
                 sent.map_err(|error| error.reason())
             }
             Err(reason) => Err(reason),
         };
-        let (result, retry_after_ms) = match answer {
-            Ok(answer) => (
-                SendResult::Answered(answer.status.as_u16()),
-                retry_after_ms(&answer.headers, self.raft.now().0),
+        let (result, retry_after_ms) = match response {
+            Ok(response) => (
+                SendResult::Answered(response.status.as_u16()),
+                retry_after_ms(&response.headers, self.raft.now().0),
             ),
             Err(reason) => (SendResult::no_answer(&reason), None),
         };
@@ -412,13 +414,15 @@ impl Sender {
             SendResult::Answered(_) => "refused",
         };
         table::WEBHOOK_ATTEMPTS.counter(&[outcome]).increment(1);
-        let (delivery, attempt) = (due.delivery.id, due.delivery.attempts.saturating_add(1));
+        let delivery = due.delivery.id;
+        let attempt = due.delivery.attempts.saturating_add(1);
         SendReport { delivery, attempt, result, retry_after_ms }
     }
 
     fn request(&self, due: &Due, body: String) -> Result<Request<Bytes>, String> {
         let Due { webhook, delivery, .. } = due;
-        let (now, id) = (self.raft.now(), delivery.id.message.to_string());
+        let now = self.raft.now();
+        let id = delivery.id.message.to_string();
         let timestamp = now.0 / 1000;
         let mut signatures = Vec::new();
         for secret in webhook.secrets.iter().filter(|secret| secret.is_valid(now)) {
@@ -496,7 +500,9 @@ mod tests {
 
     #[test]
     fn two_tenants_with_many_due_messages_leave_room_for_others() {
-        let (mut ledger, mut index, now) = (Ledger::default(), 0, UnixMillis(1_000));
+        let mut ledger = Ledger::default();
+        let mut index = 0;
+        let now = UnixMillis(1_000);
         let mut apply = |command| {
             index += 1;
             let at = LogPosition { term: Term(1), index: LogIndex(index) };

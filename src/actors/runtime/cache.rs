@@ -1,21 +1,21 @@
 //! Decides which entries leave a cache that parties share. The party that holds the most loses its
 //! least recently used entry, so one tenant's churn does not empty the cache for the others.
 
-use super::shares::Party;
+use super::shares::QuotaOwner;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 /// What a cache knows about an entry.
 pub struct Usage {
-    owner: Party,
+    owner: QuotaOwner,
     size: u64,
     /// The number of the latest use, counted over all entries.
     latest: AtomicU64,
 }
 
 impl Usage {
-    pub(crate) const fn new(owner: Party, size: u64) -> Self {
+    pub(crate) const fn new(owner: QuotaOwner, size: u64) -> Self {
         Self { owner, size, latest: AtomicU64::new(0) }
     }
 
@@ -31,14 +31,14 @@ impl Usage {
         usages: impl Iterator<Item = (K, &'a Self)>,
     ) -> Vec<K> {
         let mut entries: Vec<_> =
-            usages.map(|(key, it)| (it.latest.load(Ordering::Relaxed), it, key)).collect();
+            usages.map(|(key, usage)| (usage.latest.load(Ordering::Relaxed), usage, key)).collect();
         entries.sort_by_key(|(latest, ..)| std::cmp::Reverse(*latest));
         // Each party's size, and its entries that may leave. The least recently used is the last.
-        let mut held = BTreeMap::<Party, (u64, Vec<(u64, K)>)>::new();
-        for (place, (_, usage, key)) in entries.into_iter().enumerate() {
+        let mut held = BTreeMap::<QuotaOwner, (u64, Vec<(u64, K)>)>::new();
+        for (position, (_, usage, key)) in entries.into_iter().enumerate() {
             let (size, candidates) = held.entry(usage.owner).or_default();
-            *size += if place == 0 { usage.size.min(size_max / 2) } else { usage.size };
-            candidates.extend((place > 0).then_some((usage.size, key)));
+            *size += if position == 0 { usage.size.min(size_max / 2) } else { usage.size };
+            candidates.extend((position > 0).then_some((usage.size, key)));
         }
         let mut leaving = Vec::new();
         while held.values().map(|(size, _)| size).sum::<u64>() > size_max {
@@ -67,14 +67,15 @@ impl<K: Ord + Copy, V: Clone> Cache<K, V> {
     pub fn get_or_make<E>(
         &self,
         key: K,
-        owner: Party,
+        owner: QuotaOwner,
         make: impl FnOnce() -> Result<V, E>,
     ) -> Result<V, E> {
         if let Some((value, usage)) = self.entries.lock().get(&key) {
             usage.note();
             return Ok(value.clone());
         }
-        let (value, usage) = (make()?, Usage::new(owner, 1));
+        let value = make()?;
+        let usage = Usage::new(owner, 1);
         usage.note();
         let mut entries = self.entries.lock();
         entries.insert(key, (value.clone(), usage));
@@ -91,12 +92,12 @@ mod tests {
     use super::*;
     use zkpnet_ledger::TenantId;
 
-    const QUIET: Party = Party::Tenant(TenantId(1));
-    const BUSY: Party = Party::Tenant(TenantId(2));
+    const QUIET: QuotaOwner = QuotaOwner::Tenant(TenantId(1));
+    const BUSY: QuotaOwner = QuotaOwner::Tenant(TenantId(2));
 
     #[test]
     fn the_least_recently_used_leave_until_the_rest_fits() {
-        let usages = [40, 30, 20, 50].map(|size| Usage::new(Party::Node, size));
+        let usages = [40, 30, 20, 50].map(|size| Usage::new(QuotaOwner::Node, size));
         for used in [1, 2, 0, 3] {
             usages[used].note();
         }

@@ -4,7 +4,7 @@
 //! request waits for the operating system's scheduler. So a tenant gets all threads only while it
 //! is alone. The state belongs to the process, because all its pools share the cores.
 
-use super::shares::Party;
+use super::shares::QuotaOwner;
 use parking_lot::Mutex;
 use std::time::{Duration, Instant};
 use zkpnet_proof::{Stop, wipe_stack};
@@ -18,40 +18,41 @@ static ACTIVITY: Mutex<Activity> = Mutex::new(Activity { latest: None, of_anothe
 /// Knows whether a party is alone.
 #[derive(Debug, Default)]
 pub(super) struct Activity {
-    latest: Option<(Party, Instant)>,
+    latest: Option<(QuotaOwner, Instant)>,
     /// When any other party than the latest was active.
     of_another: Option<Instant>,
 }
 
 impl Activity {
-    pub(super) fn note(&mut self, party: Party, now: Instant) {
-        self.of_another = self.latest_except(party);
-        self.latest = Some((party, now));
+    pub(super) fn note(&mut self, quota_owner: QuotaOwner, now: Instant) {
+        self.of_another = self.latest_except(quota_owner);
+        self.latest = Some((quota_owner, now));
     }
 
-    fn latest_except(&self, party: Party) -> Option<Instant> {
-        self.latest.filter(|(of, _)| *of != party).map(|(_, at)| at).or(self.of_another)
+    fn latest_except(&self, quota_owner: QuotaOwner) -> Option<Instant> {
+        self.latest.filter(|(of, _)| *of != quota_owner).map(|(_, at)| at).or(self.of_another)
     }
 
-    pub(super) fn is_alone(&self, party: Party, now: Instant) -> bool {
-        self.latest_except(party).is_none_or(|at| now.saturating_duration_since(at) >= ACTIVE_FOR)
+    pub(super) fn is_alone(&self, quota_owner: QuotaOwner, now: Instant) -> bool {
+        self.latest_except(quota_owner)
+            .is_none_or(|at| now.saturating_duration_since(at) >= ACTIVE_FOR)
     }
 
-    fn threads_for(&self, party: Party, threads: usize, now: Instant) -> usize {
-        if self.is_alone(party, now) { threads } else { (threads / 2).max(1) }
+    fn threads_for(&self, quota_owner: QuotaOwner, threads: usize, now: Instant) -> usize {
+        if self.is_alone(quota_owner, now) { threads } else { (threads / 2).max(1) }
     }
 }
 
-pub(super) fn note_job(party: Party) {
-    if let Party::Tenant(_) = party {
-        ACTIVITY.lock().note(party, Instant::now());
+pub(super) fn note_job(quota_owner: QuotaOwner) {
+    if let QuotaOwner::Tenant(_) = quota_owner {
+        ACTIVITY.lock().note(quota_owner, Instant::now());
     }
 }
 
 /// How many of these threads the party may use now.
-pub(super) fn threads_for(party: Party, threads: usize) -> usize {
-    match party {
-        Party::Tenant(_) => ACTIVITY.lock().threads_for(party, threads, Instant::now()),
+pub(super) fn threads_for(quota_owner: QuotaOwner, threads: usize) -> usize {
+    match quota_owner {
+        QuotaOwner::Tenant(_) => ACTIVITY.lock().threads_for(quota_owner, threads, Instant::now()),
         _ => threads,
     }
 }
@@ -60,12 +61,12 @@ pub(super) fn threads_for(party: Party, threads: usize) -> usize {
 /// it would delay the checks of witnesses. If the work panics, this panics.
 pub fn on_own_threads<T: Send>(
     name: &'static str,
-    party: Party,
+    quota_owner: QuotaOwner,
     threads_max: usize,
     work: impl FnOnce() -> T + Send,
 ) -> Result<T, rayon::ThreadPoolBuildError> {
     let pool = rayon::ThreadPoolBuilder::new()
-        .num_threads(threads_for(party, threads_max))
+        .num_threads(threads_for(quota_owner, threads_max))
         .thread_name(move |number| format!("{name}-{number}"))
         .build()?;
     let result = pool.install(work);
@@ -79,7 +80,7 @@ pub fn on_idle_thread<T: Send>(
     name: &'static str,
     work: impl FnOnce() -> T + Send,
 ) -> Result<T, rayon::ThreadPoolBuildError> {
-    on_own_threads(name, Party::Node, 1, || {
+    on_own_threads(name, QuotaOwner::Node, 1, || {
         if let Err(error) = zkpnet_system::lower_thread_priority() {
             tracing::warn!(name, %error, "a thread keeps its usual priority");
         }
@@ -115,8 +116,9 @@ mod tests {
 
     #[test]
     fn a_tenant_has_all_threads_unless_another_one_was_active_a_moment_ago() {
-        let (mut activity, now) = (Activity::default(), Instant::now());
-        let [busy, quiet] = [1, 2].map(TenantId).map(Party::Tenant);
+        let mut activity = Activity::default();
+        let now = Instant::now();
+        let [busy, quiet] = [1, 2].map(TenantId).map(QuotaOwner::Tenant);
         activity.note(busy, now);
         assert_eq!(activity.threads_for(busy, 4, now), 4);
         activity.note(quiet, now);

@@ -7,7 +7,7 @@
 
 use super::cores;
 use super::queues::Queues;
-use super::shares::{Bound, Party};
+use super::shares::{Bound, QuotaOwner};
 use super::wiping::WIPE_INTERVAL;
 use parking_lot::{Condvar, Mutex, MutexGuard};
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -27,7 +27,7 @@ pub struct CpuPool {
     handle: Arc<Handle>,
     threads: usize,
     /// The owner of the jobs that come through this clone.
-    party: Party,
+    quota_owner: QuotaOwner,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -60,7 +60,8 @@ impl CpuPool {
     /// A pool that tenants share. A lone party gets `threads` threads, and `queue` of its jobs may
     /// wait. Threads start when they are needed.
     pub fn fair(name: &'static str, threads: usize, queue: usize) -> Self {
-        let (queue, spare) = (queue.max(1), threads.clamp(1, SPARE_THREADS_MAX));
+        let queue = queue.max(1);
+        let spare = threads.clamp(1, SPARE_THREADS_MAX);
         Self::new(name, threads, spare, Bound { total: queue.saturating_mul(2), for_one: queue })
     }
 
@@ -69,17 +70,17 @@ impl CpuPool {
         let queues = Queues::new(threads, bound);
         let state = Mutex::new(State { queues, started: 0, idle: 0, is_closed: false });
         let shared = Shared { name, threads_max: threads + spare, state, woken: Condvar::new() };
-        Self { handle: Arc::new(Handle(Arc::new(shared))), threads, party: Party::Node }
+        Self { handle: Arc::new(Handle(Arc::new(shared))), threads, quota_owner: QuotaOwner::Node }
     }
 
     /// The same pool, for the jobs of this party. A tenant's job leaves the queue when its future
     /// is dropped, because its client has left.
-    pub fn acting_for(&self, party: Party) -> Self {
-        Self { party, ..self.clone() }
+    pub fn acting_for(&self, quota_owner: QuotaOwner) -> Self {
+        Self { quota_owner, ..self.clone() }
     }
 
-    pub(crate) const fn party(&self) -> Party {
-        self.party
+    pub(crate) const fn quota_owner(&self) -> QuotaOwner {
+        self.quota_owner
     }
 
     /// How many jobs of one party run at once.
@@ -124,13 +125,13 @@ impl CpuPool {
     }
 
     fn push(&self, job: Job) -> Result<u64, JobError> {
-        cores::note_job(self.party);
+        cores::note_job(self.quota_owner);
         let shared = self.shared();
         let mut state = shared.state.lock();
         if state.started == 0 {
             shared.spawn(&mut state).map_err(|_| JobError::Ended(shared.name))?;
         }
-        let pushed = state.queues.push(self.party, job);
+        let pushed = state.queues.push(self.quota_owner, job);
         shared.find_thread(state);
         pushed.map_err(|_| JobError::QueueFull(shared.name))
     }
@@ -157,22 +158,23 @@ struct Queued<'a, R> {
 
 impl<R> Queued<'_, R> {
     async fn result(&mut self) -> Result<R, JobError> {
-        let (result, name) = ((&mut self.receiver).await, self.pool.shared().name);
+        let result = (&mut self.receiver).await;
+        let name = self.pool.shared().name;
         self.number = None;
         result.map_err(|_| JobError::Ended(name))?.ok_or(JobError::Panicked(name))
     }
 
     /// Returns whether the job was still waiting.
     fn withdraw(&mut self) -> bool {
-        let CpuPool { handle, party, .. } = self.pool;
-        let withdraw = |number| handle.0.state.lock().queues.withdraw(*party, number);
+        let CpuPool { handle, quota_owner, .. } = self.pool;
+        let withdraw = |number| handle.0.state.lock().queues.withdraw(*quota_owner, number);
         self.number.take().and_then(withdraw).is_some()
     }
 }
 
 impl<R> Drop for Queued<'_, R> {
     fn drop(&mut self) {
-        if matches!(self.pool.party, Party::Tenant(_)) {
+        if matches!(self.pool.quota_owner, QuotaOwner::Tenant(_)) {
             self.withdraw();
         }
     }
@@ -205,7 +207,8 @@ struct State {
 
 impl Shared {
     fn spawn(self: &Arc<Self>, state: &mut State) -> std::io::Result<()> {
-        let (shared, name) = (Arc::clone(self), format!("{}-{}", self.name, state.started));
+        let shared = Arc::clone(self);
+        let name = format!("{}-{}", self.name, state.started);
         std::thread::Builder::new().name(name).spawn(move || shared.serve())?;
         state.started += 1;
         state.idle += 1;
@@ -227,8 +230,9 @@ impl Shared {
     }
 
     fn serve(self: &Arc<Self>) {
-        let (mut wiped, mut state) = (Instant::now(), self.state.lock());
-        while let Some((party, job)) = self.next_job(state) {
+        let mut wiped = Instant::now();
+        let mut state = self.state.lock();
+        while let Some((quota_owner, job)) = self.next_job(state) {
             let began = Instant::now();
             // The thread survives a job that panics. The caller learns of the panic because the
             // job's sender is dropped.
@@ -240,7 +244,7 @@ impl Shared {
                 wiped = ended;
             }
             state = self.state.lock();
-            state.queues.end(party, ended - began);
+            state.queues.end(quota_owner, ended - began);
             state.idle += 1;
         }
         wipe_stack();
@@ -248,8 +252,12 @@ impl Shared {
 
     /// Waits for a job. The last one may have left a witness on the stack. The stack is wiped
     /// unless the next job follows at once.
-    fn next_job<'a>(self: &'a Arc<Self>, mut state: MutexGuard<'a, State>) -> Option<(Party, Job)> {
-        let (wipe_at, mut is_wiped) = (Instant::now() + WIPE_INTERVAL, false);
+    fn next_job<'a>(
+        self: &'a Arc<Self>,
+        mut state: MutexGuard<'a, State>,
+    ) -> Option<(QuotaOwner, Job)> {
+        let wipe_at = Instant::now() + WIPE_INTERVAL;
+        let mut is_wiped = false;
         loop {
             if let Some(next) = state.queues.start(cores::threads_for) {
                 state.idle -= 1;
@@ -315,7 +323,8 @@ mod tests {
 
     /// Keeps a thread busy until the sender is dropped.
     async fn hold(pool: &CpuPool) -> mpsc::Sender<()> {
-        let ((release, blocked), (started, has_started)) = (mpsc::channel(), oneshot::channel());
+        let (release, blocked) = mpsc::channel();
+        let (started, has_started) = oneshot::channel();
         pool.queue(move || _ = (started.send(()), blocked.recv())).unwrap();
         has_started.await.unwrap();
         release
@@ -323,7 +332,7 @@ mod tests {
 
     fn of_two_tenants() -> [CpuPool; 2] {
         let pool = CpuPool::fair("test", 1, 2);
-        [1, 2].map(|tenant| pool.acting_for(Party::Tenant(TenantId(tenant))))
+        [1, 2].map(|tenant| pool.acting_for(QuotaOwner::Tenant(TenantId(tenant))))
     }
 
     #[actix_rt::test]
@@ -334,14 +343,15 @@ mod tests {
         for number in 0..100 {
             assert_eq!(quiet.run(move || number).await, Ok(number));
         }
-        assert_eq!(quiet.acting_for(Party::Node).run(|| 7).await, Ok(7));
+        assert_eq!(quiet.acting_for(QuotaOwner::Node).run(|| 7).await, Ok(7));
         assert_eq!(busy.run(|| ()).await, Err(JobError::QueueFull("test")));
     }
 
     #[actix_rt::test]
     async fn a_job_leaves_the_queue_with_its_client_or_after_its_wait() {
         let [pool, _] = of_two_tenants();
-        let (held, (ran, has_run)) = (hold(&pool).await, mpsc::channel());
+        let held = hold(&pool).await;
+        let (ran, has_run) = mpsc::channel();
         let job = || {
             let ran = ran.clone();
             move || ran.send(()).unwrap()
@@ -358,7 +368,8 @@ mod tests {
     #[actix_rt::test]
     async fn waiting_jobs_run_after_the_last_clone_is_dropped() {
         let pool = CpuPool::fair("test", 1, 1);
-        let (held, (ran, has_run)) = (hold(&pool).await, oneshot::channel());
+        let held = hold(&pool).await;
+        let (ran, has_run) = oneshot::channel();
         pool.queue(move || _ = ran.send(())).unwrap();
         drop((pool, held));
         has_run.await.unwrap();

@@ -21,7 +21,7 @@ pub use cores::{StopOnDrop, on_idle_thread, on_own_threads};
 pub use cpu_pool::{CpuPool, JobError};
 pub use loops::Loops;
 pub use precedence::{Ahead, Precedence, Turn};
-pub use shares::{NoShare, Party, Share, Shares};
+pub use shares::{NoShare, QuotaOwner, Share, Shares};
 pub use supervisor::{GivenUp, Supervised, Supervisor, SupervisorHandle, Thread};
 pub use wiping::wipe_soon;
 
@@ -76,9 +76,9 @@ impl<R> ReplyTo<R> {
         Self(oneshot::channel().0)
     }
 
-    pub fn send(self, answer: R) {
+    pub fn send(self, response: R) {
         // This fails if the caller has given up. The work is done all the same.
-        drop(self.0.send(answer));
+        drop(self.0.send(response));
     }
 }
 
@@ -87,17 +87,17 @@ impl<R> ReplyTo<R> {
 #[derive(Clone)]
 pub(super) struct RequestLimit {
     name: &'static str,
-    places: Arc<Semaphore>,
+    slots: Arc<Semaphore>,
 }
 
 impl RequestLimit {
-    pub(super) fn new(name: &'static str, places: usize) -> Self {
-        Self { name, places: Arc::new(Semaphore::new(places)) }
+    pub(super) fn new(name: &'static str, slots: usize) -> Self {
+        Self { name, slots: Arc::new(Semaphore::new(slots)) }
     }
 
     /// Reserves a place until the result is dropped.
     pub(super) fn enter(&self) -> Result<OwnedSemaphorePermit, AskError> {
-        Arc::clone(&self.places).try_acquire_owned().map_err(|_| AskError::Full(self.name))
+        Arc::clone(&self.slots).try_acquire_owned().map_err(|_| AskError::Full(self.name))
     }
 
     pub(super) async fn run<T>(
@@ -105,10 +105,10 @@ impl RequestLimit {
         limit: Duration,
         work: impl Future<Output = T>,
     ) -> Result<T, AskError> {
-        let _place = self.enter()?;
+        let _slot = self.enter()?;
         // A request changes nothing in memory that outlives it.
-        let answer = tokio::time::timeout(limit, AssertUnwindSafe(work).catch_unwind()).await;
-        answer.ok().and_then(Result::ok).ok_or(AskError::NoReply(self.name))
+        let response = tokio::time::timeout(limit, AssertUnwindSafe(work).catch_unwind()).await;
+        response.ok().and_then(Result::ok).ok_or(AskError::NoReply(self.name))
     }
 }
 
@@ -139,7 +139,7 @@ impl<A: Actor<Context = Context<A>>> Address<A> {
         let (sender, receiver) = oneshot::channel();
         self.tell(Ask { message, reply: ReplyTo(sender) })?;
         match tokio::time::timeout(limit, receiver).await {
-            Ok(Ok(answer)) => Ok(answer),
+            Ok(Ok(response)) => Ok(response),
             Ok(Err(_)) | Err(_) => Err(AskError::NoReply(self.name)),
         }
     }

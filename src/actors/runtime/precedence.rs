@@ -10,7 +10,7 @@
 //! with a busy party's computations, because only the leader sees who else is active.
 
 use super::cores::Activity;
-use super::shares::Party;
+use super::shares::QuotaOwner;
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -49,9 +49,9 @@ type Key = (Instant, u64);
 
 #[derive(Debug, Default)]
 struct State {
-    ahead: BTreeMap<Key, Party>,
+    ahead: BTreeMap<Key, QuotaOwner>,
     numbers: u64,
-    busy: BTreeMap<Party, Busy>,
+    busy: BTreeMap<QuotaOwner, Busy>,
     activity: Activity,
     /// The credentials that a coordinator has accepted. Other credentials get no precedence.
     accepted: BTreeSet<u64>,
@@ -81,18 +81,18 @@ pub struct Ahead {
 
 impl Precedence {
     /// Starts a request whose body has so many bytes. A busy party's request may wait here.
-    pub async fn start(&self, party: Party, bytes: u64) -> Option<Ahead> {
-        self.note(party, bytes);
-        let key = self.0.state.lock().start(party, Instant::now());
+    pub async fn start(&self, quota_owner: QuotaOwner, bytes: u64) -> Option<Ahead> {
+        self.note(quota_owner, bytes);
+        let key = self.0.state.lock().start(quota_owner, Instant::now());
         if key.is_none() {
-            self.give_way(party).await;
+            self.give_way(quota_owner).await;
         }
         key.map(|key| Ahead { of: self.clone(), key })
     }
 
     /// Notes that a coordinator has accepted the party's credential.
-    pub fn accept(&self, party: Party) {
-        let Party::Client(credential) = party else { return };
+    pub fn accept(&self, quota_owner: QuotaOwner) {
+        let QuotaOwner::Client(credential) = quota_owner else { return };
         let accepted = &mut self.0.state.lock().accepted;
         if accepted.len() >= ACCEPTED_MAX {
             accepted.clear();
@@ -101,41 +101,41 @@ impl Precedence {
     }
 
     /// Notes that the party sends or gets a body of at least so many bytes.
-    pub fn note(&self, party: Party, bytes: u64) {
+    pub fn note(&self, quota_owner: QuotaOwner, bytes: u64) {
         if bytes > QUIET_BYTES_MAX {
-            self.0.state.lock().mark_busy(party, Instant::now());
+            self.0.state.lock().mark_busy(quota_owner, Instant::now());
         }
     }
 
     /// Waits until more of a body of at least so many bytes may be read.
-    pub async fn pace(&self, party: Party, bytes: u64) {
+    pub async fn pace(&self, quota_owner: QuotaOwner, bytes: u64) {
         if bytes > QUIET_BYTES_MAX {
-            self.note(party, bytes);
-            self.give_way(party).await;
+            self.note(quota_owner, bytes);
+            self.give_way(quota_owner).await;
         }
     }
 
     /// Waits until a body of so many bytes may be processed.
-    pub async fn turn(&self, party: Party, bytes: u64) -> Option<Turn> {
-        if bytes > QUIET_BYTES_MAX { self.queue_up(party).await } else { None }
+    pub async fn turn(&self, quota_owner: QuotaOwner, bytes: u64) -> Option<Turn> {
+        if bytes > QUIET_BYTES_MAX { self.queue_up(quota_owner).await } else { None }
     }
 
     /// Waits until a request that keeps a core busy may be passed on.
-    pub async fn turn_to_compute(&self, party: Party) -> Option<Turn> {
-        let is_busy = self.0.state.lock().is_busy(party, Instant::now());
-        if is_busy { self.queue_up(party).await } else { None }
+    pub async fn turn_to_compute(&self, quota_owner: QuotaOwner) -> Option<Turn> {
+        let is_busy = self.0.state.lock().is_busy(quota_owner, Instant::now());
+        if is_busy { self.queue_up(quota_owner).await } else { None }
     }
 
-    async fn queue_up(&self, party: Party) -> Option<Turn> {
-        let line = self.0.state.lock().line(party, Instant::now())?;
+    async fn queue_up(&self, quota_owner: QuotaOwner) -> Option<Turn> {
+        let line = self.0.state.lock().line(quota_owner, Instant::now())?;
         let in_order = async {
             let mut latest = line.lock().await;
             if let Some((ended, lapses)) = &mut *latest {
                 let _ = tokio::time::timeout_at(*lapses, ended).await;
                 *latest = None;
             }
-            self.0.state.lock().mark_busy(party, Instant::now());
-            self.give_way(party).await;
+            self.0.state.lock().mark_busy(quota_owner, Instant::now());
+            self.give_way(quota_owner).await;
             let (turn, ended) = oneshot::channel();
             *latest = Some((ended, Instant::now() + TURN_FOR));
             turn
@@ -143,11 +143,13 @@ impl Precedence {
         tokio::time::timeout(TURN_WAIT, in_order).await.ok()
     }
 
-    async fn give_way(&self, party: Party) {
+    async fn give_way(&self, quota_owner: QuotaOwner) {
         loop {
             // This exists before the state is read, so that no end is missed.
             let ended = self.0.ended.notified();
-            let Some(until) = self.0.state.lock().pause(party, Instant::now()) else { return };
+            let Some(until) = self.0.state.lock().pause(quota_owner, Instant::now()) else {
+                return;
+            };
             let _ = tokio::time::timeout_at(until, ended).await;
         }
     }
@@ -162,60 +164,63 @@ impl Drop for Ahead {
 
 impl State {
     /// The requests that have precedence, from the oldest to the latest.
-    fn ahead(&self, now: Instant) -> impl DoubleEndedIterator<Item = (Instant, Party)> {
-        self.ahead.range((now, u64::MAX)..).map(|(&(until, _), &party)| (until, party))
+    fn ahead(&self, now: Instant) -> impl DoubleEndedIterator<Item = (Instant, QuotaOwner)> {
+        self.ahead.range((now, u64::MAX)..).map(|(&(until, _), &quota_owner)| (until, quota_owner))
     }
 
     /// Gives a new request precedence, unless its party is busy or unauthenticated.
-    fn start(&mut self, party: Party, now: Instant) -> Option<Key> {
-        if matches!(party, Party::Client(credential) if !self.accepted.contains(&credential)) {
+    fn start(&mut self, quota_owner: QuotaOwner, now: Instant) -> Option<Key> {
+        if matches!(quota_owner, QuotaOwner::Client(credential) if !self.accepted.contains(&credential))
+        {
             return None;
         }
-        self.activity.note(party, now.into_std());
-        if self.is_busy(party, now) {
+        self.activity.note(quota_owner, now.into_std());
+        if self.is_busy(quota_owner, now) {
             return None;
         }
-        if self.ahead(now).filter(|(_, of)| *of == party).count() >= AHEAD_MAX {
-            self.mark_busy(party, now);
+        if self.ahead(now).filter(|(_, of)| *of == quota_owner).count() >= AHEAD_MAX {
+            self.mark_busy(quota_owner, now);
             return None;
         }
         self.numbers += 1;
         let key = (now + PRECEDENCE_FOR, self.numbers);
-        self.ahead.insert(key, party);
+        self.ahead.insert(key, quota_owner);
         Some(key)
     }
 
-    fn is_busy(&self, party: Party, now: Instant) -> bool {
-        self.busy.get(&party).is_some_and(|busy| busy.until > now)
+    fn is_busy(&self, quota_owner: QuotaOwner, now: Instant) -> bool {
+        self.busy.get(&quota_owner).is_some_and(|busy| busy.until > now)
     }
 
-    fn mark_busy(&mut self, party: Party, now: Instant) {
+    fn mark_busy(&mut self, quota_owner: QuotaOwner, now: Instant) {
         let until = now + BUSY_FOR;
-        if let Some(busy) = self.busy.get_mut(&party) {
+        if let Some(busy) = self.busy.get_mut(&quota_owner) {
             busy.until = until;
         } else {
             self.busy.retain(|_, busy| busy.until > now);
             self.busy.insert(
-                party,
+                quota_owner,
                 Busy { until, paused_since: None, free_until: now, line: Line::default() },
             );
         }
     }
 
     /// `None` if the party is alone.
-    fn line(&mut self, party: Party, now: Instant) -> Option<Line> {
-        if self.activity.is_alone(party, now.into_std()) {
+    fn line(&mut self, quota_owner: QuotaOwner, now: Instant) -> Option<Line> {
+        if self.activity.is_alone(quota_owner, now.into_std()) {
             return None;
         }
-        self.mark_busy(party, now);
-        self.busy.get(&party).map(|busy| Arc::clone(&busy.line))
+        self.mark_busy(quota_owner, now);
+        self.busy.get(&quota_owner).map(|busy| Arc::clone(&busy.line))
     }
 
     /// Returns how long the party pauses at most. `None` lets it go on.
-    fn pause(&mut self, party: Party, now: Instant) -> Option<Instant> {
-        let latest = self.ahead(now).rfind(|(_, of)| *of != party);
-        let busy =
-            self.busy.get_mut(&party).filter(|busy| busy.free_until <= now && busy.until > now)?;
+    fn pause(&mut self, quota_owner: QuotaOwner, now: Instant) -> Option<Instant> {
+        let latest = self.ahead(now).rfind(|(_, of)| *of != quota_owner);
+        let busy = self
+            .busy
+            .get_mut(&quota_owner)
+            .filter(|busy| busy.free_until <= now && busy.until > now)?;
         let since = busy.paused_since.take().unwrap_or(now);
         match latest.map(|(until, _)| until.min(since + PRECEDENCE_FOR)) {
             Some(until) if until > now => {

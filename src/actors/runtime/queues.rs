@@ -3,7 +3,7 @@
 //! Each party has a queue of its own. The party with the fewest running jobs comes first, and among
 //! those the one that has used the least time. A party saves up no time while it is idle.
 
-use super::shares::{Bound, Party};
+use super::shares::{Bound, QuotaOwner};
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ pub(super) struct Queues<J> {
     /// Beyond so many running jobs, only a party without one may start a job.
     threads: usize,
     bound: Bound,
-    accounts: BTreeMap<Party, Account<J>>,
+    accounts: BTreeMap<QuotaOwner, Account<J>>,
     waiting: usize,
     running: usize,
     /// The most time that a party had used when its job started. Idle parties begin here.
@@ -34,18 +34,19 @@ impl<J> Account<J> {
 impl<J> Queues<J> {
     /// `bound` is for the waiting jobs.
     pub(super) fn new(threads: usize, bound: Bound) -> Self {
-        let (accounts, clock) = (BTreeMap::new(), Duration::ZERO);
+        let accounts = BTreeMap::new();
+        let clock = Duration::ZERO;
         Self { threads, bound, accounts, waiting: 0, running: 0, clock, last_number: 0 }
     }
 
     /// Returns the job's number, or the job if its party has its share of the queue.
-    pub(super) fn push(&mut self, party: Party, job: J) -> Result<u64, J> {
-        let own = self.accounts.get(&party).map_or(0, |account| account.waiting.len());
+    pub(super) fn push(&mut self, quota_owner: QuotaOwner, job: J) -> Result<u64, J> {
+        let own = self.accounts.get(&quota_owner).map_or(0, |account| account.waiting.len());
         if own >= self.bound.beside(self.waiting - own) {
             return Err(job);
         }
         let new = || Account { waiting: VecDeque::new(), running: 0, used: Duration::ZERO };
-        let account = self.accounts.entry(party).or_insert_with(new);
+        let account = self.accounts.entry(quota_owner).or_insert_with(new);
         if account.is_idle() {
             account.used = account.used.max(self.clock);
         }
@@ -56,45 +57,50 @@ impl<J> Queues<J> {
     }
 
     /// Returns a job unless it has started.
-    pub(super) fn withdraw(&mut self, party: Party, number: u64) -> Option<J> {
-        let waiting = &mut self.accounts.get_mut(&party)?.waiting;
-        let place = waiting.binary_search_by_key(&number, |(number, _)| *number).ok()?;
+    pub(super) fn withdraw(&mut self, quota_owner: QuotaOwner, number: u64) -> Option<J> {
+        let waiting = &mut self.accounts.get_mut(&quota_owner)?.waiting;
+        let position = waiting.binary_search_by_key(&number, |(number, _)| *number).ok()?;
         self.waiting -= 1;
-        waiting.remove(place).map(|(_, job)| job)
+        waiting.remove(position).map(|(_, job)| job)
     }
 
     /// The party whose job may start now. `most` says how many of the threads a party may use.
-    pub(super) fn next(&self, most: impl Fn(Party, usize) -> usize) -> Option<Party> {
-        let ranked = self.accounts.iter().filter_map(|(party, account)| {
+    pub(super) fn next(&self, most: impl Fn(QuotaOwner, usize) -> usize) -> Option<QuotaOwner> {
+        let ranked = self.accounts.iter().filter_map(|(quota_owner, account)| {
             let (number, _) = account.waiting.front()?;
             let may_start = account.running == 0
-                || (self.running < self.threads && account.running < most(*party, self.threads));
-            may_start.then_some((account.running, account.used, *number, *party))
+                || (self.running < self.threads
+                    && account.running < most(*quota_owner, self.threads));
+            may_start.then_some((account.running, account.used, *number, *quota_owner))
         });
-        ranked.min().map(|(.., party)| party)
+        ranked.min().map(|(.., quota_owner)| quota_owner)
     }
 
     /// Takes the next job. The caller must report its end.
-    pub(super) fn start(&mut self, most: impl Fn(Party, usize) -> usize) -> Option<(Party, J)> {
-        let party = self.next(most)?;
-        let account = self.accounts.get_mut(&party)?;
+    pub(super) fn start(
+        &mut self,
+        most: impl Fn(QuotaOwner, usize) -> usize,
+    ) -> Option<(QuotaOwner, J)> {
+        let quota_owner = self.next(most)?;
+        let account = self.accounts.get_mut(&quota_owner)?;
         let (_, job) = account.waiting.pop_front()?;
         account.running += 1;
         self.clock = self.clock.max(account.used);
         self.waiting -= 1;
         self.running += 1;
-        Some((party, job))
+        Some((quota_owner, job))
     }
 
-    pub(super) fn end(&mut self, party: Party, took: Duration) {
-        if let Some(account) = self.accounts.get_mut(&party) {
+    pub(super) fn end(&mut self, quota_owner: QuotaOwner, took: Duration) {
+        if let Some(account) = self.accounts.get_mut(&quota_owner) {
             account.running -= 1;
             account.used += took;
         }
         self.running -= 1;
         // Time counts only while parties compete for it.
-        let (clock, is_busy) = (self.clock, self.running + self.waiting > 0);
-        self.accounts.retain(|_, it| !it.is_idle() || (is_busy && it.used > clock));
+        let clock = self.clock;
+        let is_busy = self.running + self.waiting > 0;
+        self.accounts.retain(|_, account| !account.is_idle() || (is_busy && account.used > clock));
     }
 }
 
@@ -103,8 +109,8 @@ mod tests {
     use super::*;
     use zkpnet_ledger::TenantId;
 
-    const fn tenant(number: u64) -> Party {
-        Party::Tenant(TenantId(number))
+    const fn tenant(number: u64) -> QuotaOwner {
+        QuotaOwner::Tenant(TenantId(number))
     }
 
     /// Each job is the number of milliseconds that it takes.
@@ -112,18 +118,18 @@ mod tests {
         Queues::new(threads, Bound { total: 2_000, for_one: 1_000 })
     }
 
-    fn fill(queues: &mut Queues<u64>, party: Party, job: u64) -> usize {
-        std::iter::from_fn(|| queues.push(party, job).ok()).count()
+    fn fill(queues: &mut Queues<u64>, quota_owner: QuotaOwner, job: u64) -> usize {
+        std::iter::from_fn(|| queues.push(quota_owner, job).ok()).count()
     }
 
-    fn start(queues: &mut Queues<u64>) -> Option<Party> {
-        queues.start(|_, threads| threads).map(|(party, _)| party)
+    fn start(queues: &mut Queues<u64>) -> Option<QuotaOwner> {
+        queues.start(|_, threads| threads).map(|(quota_owner, _)| quota_owner)
     }
 
-    fn run_one(queues: &mut Queues<u64>) -> (Party, u64) {
-        let (party, job) = queues.start(|_, threads| threads).unwrap();
-        queues.end(party, Duration::from_millis(job));
-        (party, job)
+    fn run_one(queues: &mut Queues<u64>) -> (QuotaOwner, u64) {
+        let (quota_owner, job) = queues.start(|_, threads| threads).unwrap();
+        queues.end(quota_owner, Duration::from_millis(job));
+        (quota_owner, job)
     }
 
     #[test]
@@ -145,13 +151,14 @@ mod tests {
 
     #[test]
     fn busy_parties_get_the_same_time_whatever_their_jobs_cost() {
-        let (mut queues, mut used) = (queues(1), BTreeMap::<Party, u64>::new());
+        let mut queues = queues(1);
+        let mut used = BTreeMap::<QuotaOwner, u64>::new();
         for (number, job) in [(1, 100), (2, 10), (3, 3)] {
             fill(&mut queues, tenant(number), job);
         }
         for _ in 0..300 {
-            let (party, job) = run_one(&mut queues);
-            *used.entry(party).or_default() += job;
+            let (quota_owner, job) = run_one(&mut queues);
+            *used.entry(quota_owner).or_default() += job;
         }
         assert_eq!(used.len(), 3);
         assert!(used.values().max().unwrap() - used.values().min().unwrap() <= 100, "{used:?}");

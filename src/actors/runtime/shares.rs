@@ -11,7 +11,7 @@ use zkpnet_ledger::TenantId;
 
 /// The owner of a share or a job.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Party {
+pub enum QuotaOwner {
     /// The service's own work, such as verifying the proofs of workers.
     Node,
     /// The service's own work on large files. Its short jobs must not wait behind that.
@@ -21,12 +21,12 @@ pub enum Party {
     Client(u64),
 }
 
-impl Party {
+impl QuotaOwner {
     /// The sender of this `Authorization` header. All clients without one are one party.
     pub fn from_authorization(header: Option<&[u8]>) -> Self {
         // Another spelling of the scheme must not give another share.
         let credential =
-            header.and_then(|it| it.trim_ascii().rsplit(u8::is_ascii_whitespace).next());
+            header.and_then(|value| value.trim_ascii().rsplit(u8::is_ascii_whitespace).next());
         let mut hasher = DefaultHasher::new();
         credential.hash(&mut hasher);
         Self::Client(hasher.finish())
@@ -56,7 +56,7 @@ pub struct Shares(Arc<Mutex<Counts>>);
 struct Counts {
     bound: Bound,
     used: usize,
-    held: BTreeMap<Party, usize>,
+    held: BTreeMap<QuotaOwner, usize>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -71,7 +71,7 @@ pub enum NoShare {
 #[derive(Debug)]
 pub struct Share {
     of: Shares,
-    party: Party,
+    quota_owner: QuotaOwner,
     amount: usize,
 }
 
@@ -88,13 +88,13 @@ impl Shares {
     }
 
     /// A share that holds nothing yet.
-    pub fn empty(&self, party: Party) -> Share {
-        Share { of: self.clone(), party, amount: 0 }
+    pub fn empty(&self, quota_owner: QuotaOwner) -> Share {
+        Share { of: self.clone(), quota_owner, amount: 0 }
     }
 
     /// Takes one slot.
-    pub fn take(&self, party: Party) -> Result<Share, NoShare> {
-        let mut share = self.empty(party);
+    pub fn take(&self, quota_owner: QuotaOwner) -> Result<Share, NoShare> {
+        let mut share = self.empty(quota_owner);
         share.grow_to(1).map(|()| share)
     }
 }
@@ -107,11 +107,11 @@ impl Share {
             return Ok(());
         }
         let mut counts = self.of.0.lock();
-        let own = counts.held.get(&self.party).copied().unwrap_or(0);
+        let own = counts.held.get(&self.quota_owner).copied().unwrap_or(0);
         if own.saturating_add(more) > counts.bound.beside(counts.used - own) {
             return Err(if own > 0 { NoShare::UsedUp } else { NoShare::Full });
         }
-        counts.held.insert(self.party, own + more);
+        counts.held.insert(self.quota_owner, own + more);
         counts.used += more;
         self.amount = amount;
         Ok(())
@@ -125,10 +125,10 @@ impl Drop for Share {
         }
         let mut counts = self.of.0.lock();
         counts.used -= self.amount;
-        if let Some(own) = counts.held.get_mut(&self.party) {
+        if let Some(own) = counts.held.get_mut(&self.quota_owner) {
             *own -= self.amount;
             if *own == 0 {
-                counts.held.remove(&self.party);
+                counts.held.remove(&self.quota_owner);
             }
         }
     }
@@ -139,7 +139,7 @@ mod tests {
     use super::*;
 
     fn all_slots(shares: &Shares, tenant: u64) -> Vec<Share> {
-        std::iter::from_fn(|| shares.take(Party::Tenant(TenantId(tenant))).ok()).collect()
+        std::iter::from_fn(|| shares.take(QuotaOwner::Tenant(TenantId(tenant))).ok()).collect()
     }
 
     #[test]
@@ -147,8 +147,8 @@ mod tests {
         let shares = Shares::with_reserve(8);
         let held: Vec<_> = (0..6).map(|tenant| all_slots(&shares, tenant)).collect();
         assert_eq!(held.iter().map(Vec::len).collect::<Vec<_>>(), [8, 4, 2, 1, 1, 0]);
-        assert_eq!(shares.take(Party::Tenant(TenantId(0))).unwrap_err(), NoShare::UsedUp);
-        assert_eq!(shares.take(Party::Node).unwrap_err(), NoShare::Full);
+        assert_eq!(shares.take(QuotaOwner::Tenant(TenantId(0))).unwrap_err(), NoShare::UsedUp);
+        assert_eq!(shares.take(QuotaOwner::Node).unwrap_err(), NoShare::Full);
         drop(held);
         assert!(shares.0.lock().held.is_empty());
         assert_eq!(all_slots(&shares, 5).len(), 8);
@@ -171,7 +171,7 @@ mod tests {
     #[test]
     fn a_share_that_cannot_grow_keeps_what_it_has() {
         let shares = Shares::with_reserve(100);
-        let mut share = shares.empty(Party::Node);
+        let mut share = shares.empty(QuotaOwner::Node);
         assert_eq!((share.grow_to(60), share.grow_to(101)), (Ok(()), Err(NoShare::UsedUp)));
         assert_eq!((share.grow_to(10), shares.0.lock().used), (Ok(()), 60));
         assert_eq!((share.grow_to(100), shares.0.lock().used), (Ok(()), 100));
@@ -179,9 +179,9 @@ mod tests {
 
     #[test]
     fn a_credential_is_one_party_however_its_header_is_spelled() {
-        let party = |header: &str| Party::from_authorization(Some(header.as_bytes()));
-        assert_eq!(party("Bearer one"), party("bearer   one "));
-        assert_ne!(party("Bearer one"), party("Bearer two"));
-        assert_ne!(party("Bearer one"), Party::from_authorization(None));
+        let quota_owner = |header: &str| QuotaOwner::from_authorization(Some(header.as_bytes()));
+        assert_eq!(quota_owner("Bearer one"), quota_owner("bearer   one "));
+        assert_ne!(quota_owner("Bearer one"), quota_owner("Bearer two"));
+        assert_ne!(quota_owner("Bearer one"), QuotaOwner::from_authorization(None));
     }
 }

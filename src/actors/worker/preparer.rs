@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::sync::mpsc::{Receiver, TryRecvError, channel};
 use std::time::{Duration, Instant};
 use zkpnet_actors::coordinator::circuits::{
-    CircuitService, PreparationCall, PreparationNews, PreparationReply,
+    CircuitService, PreparationCall, PreparationReply, PreparationUpdate,
 };
 use zkpnet_actors::runtime::{Loops, StopOnDrop};
 use zkpnet_groth16::{KeygenProgress, KeygenStatus};
@@ -24,7 +24,7 @@ const CALL_PAUSE: Duration = Duration::from_secs(2);
 const FAILURE_PAUSE: Duration = Duration::from_secs(60);
 /// A job is dropped if no leader has answered for this long.
 const SILENCE_MAX: Duration = Duration::from_secs(3600);
-const PIECE_BYTES: usize = 1 << 20;
+const CHUNK_BYTES: usize = 1 << 20;
 
 /// The leader, in this process or on the network.
 pub trait PreparationLink: Send + Sync + 'static {
@@ -47,13 +47,13 @@ pub struct Preparer {
 }
 
 /// The points and their digest, or why there are none.
-type Made = Result<(Vec<u8>, Digest), String>;
+type PreparedPoints = Result<(Vec<u8>, Digest), String>;
 
 struct Work {
     job: PreparationJob,
     progress: Arc<KeygenProgress>,
-    result: Receiver<Made>,
-    made: Option<Made>,
+    result: Receiver<PreparedPoints>,
+    made: Option<PreparedPoints>,
     /// How many bytes of the points the leader has.
     received: u64,
     _stop: StopOnDrop,
@@ -66,20 +66,22 @@ impl Preparer {
 
     async fn run(self) {
         let mut work: Option<Work> = None;
-        let (mut answered, mut rests_until) = (Instant::now(), Instant::now());
+        let mut answered = Instant::now();
+        let mut rests_until = Instant::now();
         loop {
             let status = self.session.status();
             let is_idle = status.incarnation.is_some() && status.leases == 0;
             let takes_one = is_idle && Instant::now() >= rests_until;
             if takes_one || work.is_some() {
-                let news = work.as_mut().map(|work| (work.job.clone(), work.news()));
-                let has_failed = matches!(news, Some((_, PreparationNews::Failed(_))));
+                let update = work.as_mut().map(|work| (work.job.clone(), work.update()));
+                let has_failed = matches!(update, Some((_, PreparationUpdate::Failed(_))));
                 if has_failed {
                     rests_until = Instant::now() + FAILURE_PAUSE;
                 }
                 let memory_bytes = if work.is_none() { self.profile.memory_bytes } else { 0 };
-                let (worker, session) = (self.profile.worker.clone(), self.session.number());
-                let call = PreparationCall { worker, session, memory_bytes, news };
+                let worker = self.profile.worker.clone();
+                let session = self.session.number();
+                let call = PreparationCall { worker, session, memory_bytes, update };
                 match self.leader.call(call).await {
                     Some(reply) => {
                         answered = Instant::now();
@@ -107,15 +109,18 @@ impl Preparer {
     }
 
     fn begin(&self, job: PreparationJob, tenant: Option<&TenantName>) -> Work {
-        let (progress, stop) = (Arc::<KeygenProgress>::default(), Stop::new());
+        let progress = Arc::<KeygenProgress>::default();
+        let stop = Stop::new();
         let (done, result) = channel();
         if !self.profile.accepts(tenant, &job.circuit) {
             let made = Some(Err("the worker's restriction does not allow the circuit".into()));
             return Work { job, progress, result, made, received: 0, _stop: StopOnDrop(stop) };
         }
         tracing::info!(circuit = %job.circuit, attempt = job.attempt, "prepares a key");
-        let (prover, own_job) = (Arc::clone(&self.prover), job.clone());
-        let (own_progress, own_stop) = (Arc::clone(&progress), stop.clone());
+        let prover = Arc::clone(&self.prover);
+        let own_job = job.clone();
+        let own_progress = Arc::clone(&progress);
+        let own_stop = stop.clone();
         let make = move || {
             let points = prover.make_points(&own_job, &own_progress, &own_stop);
             let with_digest = |points: Vec<u8>| {
@@ -131,7 +136,7 @@ impl Preparer {
 }
 
 impl Work {
-    fn news(&mut self) -> PreparationNews {
+    fn update(&mut self) -> PreparationUpdate {
         if self.made.is_none() {
             self.made = match self.result.try_recv() {
                 Ok(made) => Some(made),
@@ -143,14 +148,14 @@ impl Work {
             None => {
                 let KeygenStatus { done, total, .. } = self.progress.status();
                 let percent = done.saturating_mul(100).checked_div(total).unwrap_or(0);
-                PreparationNews::Percent(percent.min(100) as u8)
+                PreparationUpdate::Percent(percent.min(100) as u8)
             }
-            Some(Err(cause)) => PreparationNews::Failed(cause.clone()),
+            Some(Err(cause)) => PreparationUpdate::Failed(cause.clone()),
             Some(Ok((points, digest))) => {
                 let rest = usize::try_from(self.received).ok().and_then(|at| points.get(at..));
-                let bytes = rest.unwrap_or_default().chunks(PIECE_BYTES).next();
+                let bytes = rest.unwrap_or_default().chunks(CHUNK_BYTES).next();
                 let bytes = bytes.unwrap_or_default().to_vec();
-                PreparationNews::Piece { digest: *digest, offset: self.received, bytes }
+                PreparationUpdate::Chunk { digest: *digest, offset: self.received, bytes }
             }
         }
     }

@@ -13,7 +13,7 @@ const TRIES: usize = 4;
 
 /// The right to write for a cluster, until another claim replaces it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Claim {
+pub struct CursorClaim {
     /// Identifies the cluster in the archive. A later cluster in the same database has a larger
     /// epoch.
     pub epoch: i64,
@@ -23,7 +23,7 @@ pub struct Claim {
     pub(super) token: Uuid,
 }
 
-impl Claim {
+impl CursorClaim {
     /// The claim after a batch was written.
     pub(super) fn advanced(&self, position: u64) -> Self {
         Self { position, ..self.clone() }
@@ -45,7 +45,7 @@ impl ArchiveStore {
         cluster: &str,
         term: Term,
         coordinator: &str,
-    ) -> Result<Claim, ArchiveError> {
+    ) -> Result<CursorClaim, ArchiveError> {
         self.connections.bounded(CLAIM, self.claim_cursor(cluster, term, coordinator)).await
     }
 
@@ -54,7 +54,7 @@ impl ArchiveStore {
         cluster: &str,
         term: Term,
         coordinator: &str,
-    ) -> Result<Claim, ArchiveError> {
+    ) -> Result<CursorClaim, ArchiveError> {
         let failed = |error| ArchiveError::from_driver(CLAIM, &error);
         let client = self.connections.get(Purpose::Write, CLAIM).await?;
         let token = Uuid::now_v7();
@@ -123,9 +123,14 @@ impl ArchiveStore {
     }
 }
 
-fn claim_of(row: &Row, cluster: &str, term: Term, token: Uuid) -> Result<Claim, ArchiveError> {
+fn claim_of(
+    row: &Row,
+    cluster: &str,
+    term: Term,
+    token: Uuid,
+) -> Result<CursorClaim, ArchiveError> {
     let failed = |error| ArchiveError::from_driver(CLAIM, &error);
-    Ok(Claim {
+    Ok(CursorClaim {
         epoch: row.try_get(0).map_err(failed)?,
         position: form::from_number(row.try_get(1).map_err(failed)?),
         term,

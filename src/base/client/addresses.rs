@@ -39,8 +39,8 @@ impl Addresses {
             return Some(named);
         }
         let all = self.all();
-        let place = all.iter().position(|address| address == failed);
-        let next = place.map_or(0, |place| (place + 1) % all.len().max(1));
+        let position = all.iter().position(|address| address == failed);
+        let next = position.map_or(0, |position| (position + 1) % all.len().max(1));
         all.get(next).cloned()
     }
 }

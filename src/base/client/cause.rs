@@ -20,8 +20,9 @@ pub enum Cause {
 
 impl Cause {
     pub(super) fn from_error(error: &(dyn Error + 'static)) -> Self {
-        let is_not_http =
-            |it: &hyper::Error| it.is_parse() && !it.is_parse_too_large() && !it.is_parse_status();
+        let is_not_http = |error: &hyper::Error| {
+            error.is_parse() && !error.is_parse_too_large() && !error.is_parse_status()
+        };
         match find_source::<rustls::Error>(error) {
             Some(rustls::Error::InvalidCertificate(CertificateError::UnknownIssuer)) => {
                 Self::UnknownIssuer

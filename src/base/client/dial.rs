@@ -125,9 +125,9 @@ impl AsyncWrite for Dialled {
     fn poll_write_vectored(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
-        pieces: &[io::IoSlice<'_>],
+        chunks: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.tcp).poll_write_vectored(cx, pieces)
+        Pin::new(&mut self.tcp).poll_write_vectored(cx, chunks)
     }
 
     fn is_write_vectored(&self) -> bool {

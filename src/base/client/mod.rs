@@ -266,7 +266,7 @@ impl HttpClient {
             Err(ExchangeError::NotSent(_, Cause::UnknownIssuer)) => {
                 fallback.send_body(whole(request)).await
             }
-            answer => answer,
+            response => response,
         }
     }
 
@@ -279,7 +279,8 @@ impl HttpClient {
         let client = if is_sent_once { &self.unpooled } else { &self.pooled };
         Box::pin(async move {
             client.request(request).await.map_err(|error| {
-                let (text, cause) = (causes(&error), Cause::from_error(&error));
+                let text = causes(&error);
+                let cause = Cause::from_error(&error);
                 match find_source(&error).and_then(remedy) {
                     _ if !error.is_connect() => ExchangeError::Unknown(text, cause),
                     Some(remedy) => ExchangeError::NotSent(format!("{text}; {remedy}"), cause),

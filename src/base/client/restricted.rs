@@ -138,8 +138,9 @@ impl RestrictedClient {
     fn take_idle(&self, route: &Route) -> Option<Connection> {
         let mut idle = self.idle.lock();
         let now = Instant::now();
-        let place = idle.iter().rposition(|known| known.route == *route && known.is_usable(now))?;
-        idle.remove(place)
+        let position =
+            idle.iter().rposition(|known| known.route == *route && known.is_usable(now))?;
+        idle.remove(position)
     }
 
     async fn finish(&self, Begun { response, mut connection }: Begun) -> Parts {

@@ -22,11 +22,11 @@ pub trait BodySource {
     type Error;
 
     /// Returns some further bytes. It is not called after the body's end.
-    fn next_piece(&mut self) -> impl Future<Output = Result<Bytes, Self::Error>>;
+    fn next_chunk(&mut self) -> impl Future<Output = Result<Bytes, Self::Error>>;
 }
 
 pub(super) struct StreamedBody {
-    pieces: mpsc::Receiver<Bytes>,
+    chunks: mpsc::Receiver<Bytes>,
     bytes_left: u64,
 }
 
@@ -42,10 +42,10 @@ impl Body for StreamedBody {
             return Poll::Ready(None);
         }
         // An error breaks the connection, so that the server does not wait for the rest.
-        let piece = ready!(self.pieces.poll_recv(cx));
-        let piece = piece.ok_or_else(|| io::Error::from(io::ErrorKind::UnexpectedEof))?;
-        self.bytes_left = self.bytes_left.saturating_sub(piece.len() as u64);
-        Poll::Ready(Some(Ok(Frame::data(piece))))
+        let chunk = ready!(self.chunks.poll_recv(cx));
+        let chunk = chunk.ok_or_else(|| io::Error::from(io::ErrorKind::UnexpectedEof))?;
+        self.bytes_left = self.bytes_left.saturating_sub(chunk.len() as u64);
+        Poll::Ready(Some(Ok(Frame::data(chunk))))
     }
 
     fn is_end_stream(&self) -> bool {
@@ -66,12 +66,12 @@ impl HttpClient {
         bytes: u64,
         source: &mut S,
     ) -> Result<Result<Response<Bytes>, ExchangeError>, S::Error> {
-        let (sender, pieces) = mpsc::channel(1);
-        let request = request.map(|_| Either::Right(StreamedBody { pieces, bytes_left: bytes }));
+        let (sender, chunks) = mpsc::channel(1);
+        let request = request.map(|_| Either::Right(StreamedBody { chunks, bytes_left: bytes }));
         let exchange = async { self.collect(self.send_body(request).await?).await };
         tokio::select! {
             biased;
-            answer = exchange => Ok(answer),
+            response = exchange => Ok(response),
             late = feed(source, bytes, &sender) => Ok(Err(late?)),
         }
     }
@@ -84,9 +84,9 @@ async fn feed<S: BodySource>(
     sender: &mpsc::Sender<Bytes>,
 ) -> Result<ExchangeError, S::Error> {
     while bytes_left > 0 {
-        let piece = source.next_piece().await?;
-        bytes_left = bytes_left.saturating_sub(piece.len() as u64);
-        match tokio::time::timeout(STALL_LIMIT, sender.send(piece)).await {
+        let chunk = source.next_chunk().await?;
+        bytes_left = bytes_left.saturating_sub(chunk.len() as u64);
+        match tokio::time::timeout(STALL_LIMIT, sender.send(chunk)).await {
             Ok(Ok(())) => {}
             // The exchange ends with an answer or with the cause.
             Ok(Err(_)) => break,

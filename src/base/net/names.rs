@@ -82,7 +82,8 @@ impl Resolver {
 
     /// The lookup of this name that runs or is kept.
     fn known(&self, name: &str) -> Option<watch::Receiver<Outcome>> {
-        let (mut lookups, now) = (self.lookups.lock(), Instant::now());
+        let mut lookups = self.lookups.lock();
+        let now = Instant::now();
         lookups.retain(|_, lookup| lookup.kept_until.is_none_or(|until| now < until));
         lookups.get(name).map(|lookup| lookup.outcome.clone())
     }
@@ -128,7 +129,7 @@ fn alternating(addresses: Vec<SocketAddr>) -> Vec<SocketAddr> {
     let first_is_ipv6 = addresses.first().is_some_and(SocketAddr::is_ipv6);
     let (preferred, others): (Vec<_>, Vec<_>) =
         addresses.into_iter().partition(|address| address.is_ipv6() == first_is_ipv6);
-    let pairs = (0..ADDRESSES_MAX).flat_map(|place| [preferred.get(place), others.get(place)]);
+    let pairs = (0..ADDRESSES_MAX).flat_map(|slot| [preferred.get(slot), others.get(slot)]);
     pairs.flatten().copied().take(ADDRESSES_MAX).collect()
 }
 

@@ -197,9 +197,11 @@ mod tests {
     #[test]
     #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: /proc")]
     fn a_thread_that_computes_differs_from_one_that_is_blocked() {
-        let (probes, is_computing) = (LivenessProbes::default(), Arc::new(AtomicBool::new(true)));
+        let probes = LivenessProbes::default();
+        let is_computing = Arc::new(AtomicBool::new(true));
         let (release, released) = std::sync::mpsc::channel::<()>();
-        let (responding, computes) = (probes.clone(), is_computing.clone());
+        let responding = probes.clone();
+        let computes = is_computing.clone();
         let work = async move {
             while computes.load(Ordering::Relaxed) {
                 std::hint::spin_loop();

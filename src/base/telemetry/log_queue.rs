@@ -15,7 +15,7 @@ pub static LOG: LogQueue = LogQueue::new(4 << 20);
 
 /// A pipe keeps a write of this size in one piece. So the lines of processes that share a pipe do
 /// not mix.
-const PIECE_BYTES: usize = 4096;
+const CHUNK_BYTES: usize = 4096;
 /// The writer pauses after each batch. Under load it would otherwise be woken for every line, which
 /// costs more than the write.
 const PAUSE: Duration = Duration::from_millis(2);
@@ -96,7 +96,8 @@ impl LogQueue {
             LineKind::Audit => 9,
             LineKind::Notice => 10,
         };
-        let (line, bytes) = (Entry::Line(kind, text.to_vec()), size_of::<Entry>() + text.len());
+        let line = Entry::Line(kind, text.to_vec());
+        let bytes = size_of::<Entry>() + text.len();
         let mut state = self.state.lock();
         if state.bytes + bytes <= self.bytes_max / 8 * eighths {
             state.bytes += bytes;
@@ -183,7 +184,7 @@ struct Output<'a, W> {
     out: W,
     describe: fn(Gap) -> Vec<u8>,
     /// The lines for the next write. It is empty while a gap is not marked.
-    piece: Vec<u8>,
+    chunk: Vec<u8>,
     /// The kind of each line in `piece`, and where the line ends.
     ends: Vec<(LineKind, usize)>,
     /// The lines that are missing after the last written one.
@@ -196,8 +197,8 @@ struct Output<'a, W> {
 
 impl<'a, W: Write> Output<'a, W> {
     fn new(queue: &'a LogQueue, out: W, describe: fn(Gap) -> Vec<u8>) -> Self {
-        let (piece, ends, gap) = Default::default();
-        Self { queue, out, describe, piece, ends, gap, has_failed: false, is_cut: false }
+        let (chunk, ends, gap) = Default::default();
+        Self { queue, out, describe, chunk, ends, gap, has_failed: false, is_cut: false }
     }
 
     /// Waits for lines, and writes them. Their room is freed all at once, so that a slow reader
@@ -209,13 +210,13 @@ impl<'a, W: Write> Output<'a, W> {
             match entry {
                 Entry::Line(kind, text) => self.add(kind, &text),
                 Entry::Gap(gap) => {
-                    self.write_piece();
+                    self.write_chunk();
                     self.gap.service += gap.service;
                     self.gap.audit += gap.audit;
                 }
             }
         }
-        self.write_piece();
+        self.write_chunk();
         self.mark_gap();
         let mut state = self.queue.state.lock();
         state.bytes -= bytes;
@@ -224,18 +225,18 @@ impl<'a, W: Write> Output<'a, W> {
 
     fn add(&mut self, kind: LineKind, text: &[u8]) {
         if kind == LineKind::Ordinary && self.queue.is_hurried.load(Ordering::Relaxed) {
-            self.write_piece();
+            self.write_chunk();
             return self.drop_line(kind);
         }
-        if self.piece.len() + text.len() > PIECE_BYTES {
-            self.write_piece();
+        if self.chunk.len() + text.len() > CHUNK_BYTES {
+            self.write_chunk();
         }
         self.mark_gap();
         if self.has_failed {
             return self.drop_line(kind);
         }
-        self.piece.extend_from_slice(text);
-        self.ends.push((kind, self.piece.len()));
+        self.chunk.extend_from_slice(text);
+        self.ends.push((kind, self.chunk.len()));
     }
 
     fn drop_line(&mut self, kind: LineKind) {
@@ -243,9 +244,9 @@ impl<'a, W: Write> Output<'a, W> {
         self.queue.count_dropped(kind);
     }
 
-    fn write_piece(&mut self) {
-        let piece = take(&mut self.piece);
-        let written = self.write(&piece);
+    fn write_chunk(&mut self) {
+        let chunk = take(&mut self.chunk);
+        let written = self.write(&chunk);
         for (kind, _) in take(&mut self.ends).into_iter().filter(|(_, end)| *end > written) {
             self.drop_line(kind);
         }
@@ -362,12 +363,13 @@ mod tests {
 
     #[test]
     fn each_write_has_whole_lines_and_fits_into_a_pipe() {
-        let (queue, line) = (LogQueue::new(1 << 20), "x".repeat(299) + "\n");
+        let queue = LogQueue::new(1 << 20);
+        let line = "x".repeat(299) + "\n";
         (0..100).for_each(|_| queue.push(Ordinary, line.as_bytes()));
         let mut output = output(&queue, usize::MAX);
         output.write_batch();
         let writes = output.out.writes;
-        assert!(writes.iter().all(|piece| piece.len() <= PIECE_BYTES && piece.ends_with('\n')));
+        assert!(writes.iter().all(|chunk| chunk.len() <= CHUNK_BYTES && chunk.ends_with('\n')));
         assert_eq!(writes.concat(), line.repeat(100));
     }
 }

@@ -141,7 +141,8 @@ impl Metric {
 
     /// Registers the metric's help text and unit with the recorder.
     pub(super) fn describe(&self) {
-        let (name, help) = (self.name.into(), self.help.into());
+        let name = self.name.into();
+        let help = self.help.into();
         metrics::with_recorder(|recorder| match self.kind {
             Kind::Counter => recorder.describe_counter(name, self.metrics_unit(), help),
             Kind::Gauge => recorder.describe_gauge(name, self.metrics_unit(), help),
@@ -419,7 +420,7 @@ metrics! {
             "Batches that this node archived."
         ARCHIVE_ERRORS: COUNTER, "zkpnet_archive_errors_total", COORDINATOR, only with "a database";
             "Batches that failed and are retried."
-        ARCHIVE_UPKEEP_ERRORS: COUNTER, "zkpnet_archive_upkeep_errors_total", COORDINATOR,
+        ARCHIVE_MAINTENANCE_ERRORS: COUNTER, "zkpnet_archive_upkeep_errors_total", COORDINATOR,
             only with "a database";
             "Failures to delete old tasks or to record the coordinators. Archiving continues \
              meanwhile."

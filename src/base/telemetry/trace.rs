@@ -78,12 +78,10 @@ impl TraceContext {
     pub fn parse(header: &[u8]) -> Option<Self> {
         let (own, rest) = header.split_at_checked(TRACEPARENT_LENGTH)?;
         let mut fields = own.split(|byte| *byte == b'-');
-        let (version, trace, span, flags) = (
-            hex(fields.next()?, 2)?,
-            hex(fields.next()?, 32)?,
-            hex(fields.next()?, 16)?,
-            hex(fields.next()?, 2)?,
-        );
+        let version = hex(fields.next()?, 2)?;
+        let trace = hex(fields.next()?, 32)?;
+        let span = hex(fields.next()?, 16)?;
+        let flags = hex(fields.next()?, 2)?;
         // A later version begins with the same fields and may add others. Version 255 is forbidden.
         let is_known = version == 0 && rest.is_empty();
         let is_later = (1..255).contains(&version) && rest.first().is_none_or(|byte| *byte == b'-');
@@ -204,8 +202,10 @@ impl Span {
         let context = parent.child();
         let is_recorded = context.is_sampled() && is_exporting();
         let recording = is_recorded.then(|| {
-            let (began, took) = (SystemTime::now(), Duration::ZERO);
-            let (parent, attributes) = (parent.span(), Vec::new());
+            let began = SystemTime::now();
+            let took = Duration::ZERO;
+            let parent = parent.span();
+            let attributes = Vec::new();
             let span = FinishedSpan {
                 name,
                 kind,
@@ -301,7 +301,8 @@ mod tests {
 
     #[test]
     fn new_traces_differ_and_have_no_span_to_pass_on() {
-        let (one, other) = (TraceContext::new_trace(), TraceContext::new_trace());
+        let one = TraceContext::new_trace();
+        let other = TraceContext::new_trace();
         assert_ne!(one.trace(), other.trace());
         assert_eq!(one.traceparent(), None);
         let child = one.child();

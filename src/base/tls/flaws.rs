@@ -25,7 +25,7 @@ pub enum Purpose {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Flaw {
+pub enum Defect {
     #[error("the certificate has expired")]
     Expired,
     #[error("the certificate is not valid yet")]
@@ -45,7 +45,7 @@ pub enum Flaw {
 pub(super) struct Flaws {
     /// The validity period, since 1970.
     period: [Duration; 2],
-    lasting: Vec<Flaw>,
+    lasting: Vec<Defect>,
 }
 
 impl Flaws {
@@ -67,15 +67,15 @@ impl Flaws {
         let allows = |usage| usages.as_ref().is_none_or(|(_, all)| all.0.contains(&usage));
         let role = role_of(chain);
         let mut checks = match purpose {
-            Purpose::Https => vec![(Flaw::Usage, allows(ID_KP_SERVER_AUTH))],
+            Purpose::Https => vec![(Defect::Usage, allows(ID_KP_SERVER_AUTH))],
             Purpose::Coordinator(host) => vec![
-                (Flaw::Role, role == Ok(CertRole::Coordinator)),
-                (Flaw::Usage, allows(ID_KP_SERVER_AUTH) && allows(ID_KP_CLIENT_AUTH)),
-                (Flaw::Host, names(own, host)),
+                (Defect::Role, role == Ok(CertRole::Coordinator)),
+                (Defect::Usage, allows(ID_KP_SERVER_AUTH) && allows(ID_KP_CLIENT_AUTH)),
+                (Defect::Host, names(own, host)),
             ],
             Purpose::Worker => vec![
-                (Flaw::Role, role.is_ok_and(|role| role != CertRole::Gateway)),
-                (Flaw::Usage, allows(ID_KP_CLIENT_AUTH)),
+                (Defect::Role, role.is_ok_and(|role| role != CertRole::Gateway)),
+                (Defect::Usage, allows(ID_KP_CLIENT_AUTH)),
             ],
         };
         if let Some(roots) = roots.filter(|_| allows(ID_KP_CLIENT_AUTH)) {
@@ -84,17 +84,18 @@ impl Flaws {
             let provider = crate::tls::provider();
             let verifier =
                 WebPkiClientVerifier::builder_with_provider(roots.clone().into(), provider);
-            let is_issued =
-                verifier.build().is_ok_and(|it| it.verify_client_cert(own, issuers, at).is_ok());
-            checks.push((Flaw::Issuer, is_issued));
+            let is_issued = verifier
+                .build()
+                .is_ok_and(|verifier| verifier.verify_client_cert(own, issuers, at).is_ok());
+            checks.push((Defect::Issuer, is_issued));
         }
         let failed = checks.into_iter().filter(|(_, has_passed)| !has_passed);
-        Self { period, lasting: failed.map(|(flaw, _)| flaw).collect() }
+        Self { period, lasting: failed.map(|(defect, _)| defect).collect() }
     }
 
-    pub(super) fn current(&self) -> Vec<Flaw> {
-        let early = (now() < self.period[0]).then_some(Flaw::NotYetValid);
-        let late = (now() > self.period[1]).then_some(Flaw::Expired);
+    pub(super) fn current(&self) -> Vec<Defect> {
+        let early = (now() < self.period[0]).then_some(Defect::NotYetValid);
+        let late = (now() > self.period[1]).then_some(Defect::Expired);
         early.or(late).into_iter().chain(self.lasting.iter().copied()).collect()
     }
 }

@@ -2,9 +2,9 @@
 //! them when the files change.
 //!
 //! Existing connections keep their certificates, and new connections use the new ones. New
-//! files with a new [`Flaw`] are refused.
+//! files with a new [`Defect`] are refused.
 
-use super::flaws::{Flaw, Flaws, Purpose};
+use super::flaws::{Defect, Flaws, Purpose};
 use crate::reload::{Reloaded, Watch};
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
@@ -93,9 +93,10 @@ impl TlsMaterial {
         let own = files.clone();
         let read = move |old: Option<&Configs>| {
             let new = own.read(&purpose)?;
-            let is_new = |flaw: &Flaw| old.is_some_and(|old| !old.flaws.current().contains(flaw));
+            let is_new =
+                |defect: &Defect| old.is_some_and(|old| !old.flaws.current().contains(defect));
             match new.flaws.current().into_iter().find(is_new) {
-                Some(flaw) => Err(own.unusable(flaw.to_string())),
+                Some(defect) => Err(own.unusable(defect.to_string())),
                 None => Ok(new),
             }
         };
@@ -127,7 +128,7 @@ impl TlsMaterial {
     }
 
     /// The flaws of the certificate in use.
-    pub fn flaws(&self) -> Vec<Flaw> {
+    pub fn flaws(&self) -> Vec<Defect> {
         self.configs.get().flaws.current()
     }
 
@@ -139,7 +140,7 @@ impl TlsMaterial {
 
 impl TlsFiles {
     /// Reads the files once. Returns [`TlsMaterial::ends_at`] and the flaws.
-    pub fn check(&self, purpose: &Purpose) -> Result<(i64, Vec<Flaw>), TlsError> {
+    pub fn check(&self, purpose: &Purpose) -> Result<(i64, Vec<Defect>), TlsError> {
         self.read(purpose).map(|configs| (configs.ends_at, configs.flaws.current()))
     }
 
@@ -176,7 +177,8 @@ fn mutual(
     key: PrivateKeyDer<'static>,
     roots: RootCertStore,
 ) -> Result<(ServerConfig, ClientConfig), Box<dyn Error>> {
-    let (provider, roots) = (crate::tls::provider(), Arc::new(roots));
+    let provider = crate::tls::provider();
+    let roots = Arc::new(roots);
     let verifier =
         WebPkiClientVerifier::builder_with_provider(roots.clone(), provider.clone()).build()?;
     let mut server = ServerConfig::builder_with_provider(provider.clone())

@@ -20,7 +20,7 @@ mod role;
 mod token;
 mod trust;
 
-pub use flaws::{Flaw, Purpose};
+pub use flaws::{Defect, Purpose};
 pub use issue::{DevelopmentCertificates, IssueError, PemPair};
 pub use issuer::{Issued, find_issuer};
 pub use key_shares::AlwaysHybrid;

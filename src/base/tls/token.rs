@@ -57,7 +57,8 @@ impl ClusterToken {
 
     /// Like [`Self::read`], and reads the file again when it changes.
     pub fn follow(path: &Path) -> Result<Self, TokenError> {
-        let (watch, path) = (Watch::new("tokens", vec![path.to_owned()]), path.to_owned());
+        let watch = Watch::new("tokens", vec![path.to_owned()]);
+        let path = path.to_owned();
         Reloaded::open(watch, move || read_tokens(&path)).map(Self::from_tokens)
     }
 

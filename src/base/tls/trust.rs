@@ -92,7 +92,8 @@ impl ServerCertVerifier for ServerCheck {
         let Some(authorities) = &self.authorities.as_ref().map(Authorities::get) else {
             return Ok(ServerCertVerified::assertion());
         };
-        let (parsed, algorithms) = (ParsedCertificate::try_from(shown)?, self.algorithms.all);
+        let parsed = ParsedCertificate::try_from(shown)?;
+        let algorithms = self.algorithms.all;
         let issued = verify_server_cert_signed_by_trust_anchor(
             &parsed,
             authorities,

@@ -3,7 +3,7 @@
 use super::{circuit_path, describe, is_from_ceremony};
 use crate::client::{CallError, Client, decode};
 use crate::transfer::{Progress, WITH_PROGRESS, retry_while_leading, upload};
-use crate::{Failure, ServiceArgs, Verdict, print_error, print_note, printable};
+use crate::{ExitStatus, Failure, ServiceArgs, print_error, print_note, printable};
 use anyhow::Context as _;
 use serde_json::{Value, json};
 use std::path::PathBuf;
@@ -22,7 +22,7 @@ pub(super) struct CheckArgs {
     service: ServiceArgs,
 }
 
-pub(super) fn run(args: &CheckArgs) -> Result<Verdict, Failure> {
+pub(super) fn run(args: &CheckArgs) -> Result<ExitStatus, Failure> {
     if let Some(ptau) = &args.ptau {
         let unreadable = || format!("cannot read {}", ptau.display());
         std::fs::File::open(ptau).with_context(unreadable).map_err(Failure::Usage)?;
@@ -30,8 +30,11 @@ pub(super) fn run(args: &CheckArgs) -> Result<Verdict, Failure> {
     let mut names = args.circuits.clone();
     if names.is_empty() {
         let list: CircuitListResponse = decode(&args.service.client()?.list("circuits")?)?;
-        let is_unchecked = |it: &CircuitDocument| it.key_problem.as_deref() == Some("unchecked");
-        names.extend(list.circuits.into_iter().filter(is_unchecked).map(|it| it.circuit));
+        let is_unchecked =
+            |document: &CircuitDocument| document.key_problem.as_deref() == Some("unchecked");
+        names.extend(
+            list.circuits.into_iter().filter(is_unchecked).map(|document| document.circuit),
+        );
     }
     if names.is_empty() {
         print_note(
@@ -56,17 +59,18 @@ pub(super) fn run(args: &CheckArgs) -> Result<Verdict, Failure> {
     report(args, &checked, names.len())
 }
 
-fn report(args: &CheckArgs, checked: &[Value], wanted: usize) -> Result<Verdict, Failure> {
+fn report(args: &CheckArgs, checked: &[Value], wanted: usize) -> Result<ExitStatus, Failure> {
     let json = json!({"circuits": checked});
     let CircuitListResponse { circuits, .. } = decode(&json)?;
     let weaker = circuits.iter().filter(|circuit| !is_from_ceremony(circuit)).count();
-    let (sound, left) = (checked.len() - weaker, wanted - checked.len());
+    let sound = checked.len() - weaker;
+    let left = wanted - checked.len();
     args.service.printer().print(&json, |_| {
         let sum = format!("origin ceremony: {sound}, weaker origin: {weaker}, not checked: {left}");
         circuits.into_iter().map(describe).chain([sum]).collect::<Vec<_>>().join("\n")
     })?;
     let has_passed = left == 0 && (weaker == 0 || args.ptau.is_none());
-    Ok(if has_passed { Verdict::Done } else { Verdict::No })
+    Ok(if has_passed { ExitStatus::Done } else { ExitStatus::No })
 }
 
 fn check(args: &CheckArgs, name: &str, client: &Client) -> Result<Value, Failure> {
@@ -74,7 +78,7 @@ fn check(args: &CheckArgs, name: &str, client: &Client) -> Result<Value, Failure
     // A mistyped name must not cost an upload.
     client.get(&path, Duration::ZERO)?;
     let body =
-        CheckKeyRequest { ptau: args.ptau.as_ref().map(|it| upload(client, it)).transpose()? };
+        CheckKeyRequest { ptau: args.ptau.as_ref().map(|path| upload(client, path)).transpose()? };
     let mut progress = Progress::new("the service checks the key", Duration::ZERO);
     let check = || client.post(&format!("{path}/check{WITH_PROGRESS}"), &[], &body);
     Ok(retry_while_leading(client, &mut progress, check)?)

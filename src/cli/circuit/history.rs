@@ -5,7 +5,7 @@ use super::{circuit_path, describe};
 use crate::client::{EXCHANGE_TIMEOUT, decode};
 use crate::output::{cell, table_of};
 use crate::terminal::Consent;
-use crate::{Failure, ServiceArgs, Verdict, print_error, print_note, printable};
+use crate::{ExitStatus, Failure, ServiceArgs, print_error, print_note, printable};
 use std::time::Duration;
 use zkpnet_api::{CircuitDocument, CircuitHistoryResponse, RollbackRequest, VersionDocument};
 
@@ -33,7 +33,7 @@ pub(super) struct RollbackArgs {
     service: ServiceArgs,
 }
 
-pub(super) fn list(args: &HistoryArgs) -> Result<Verdict, Failure> {
+pub(super) fn list(args: &HistoryArgs) -> Result<ExitStatus, Failure> {
     let path = format!("{}/history", circuit_path(&args.circuit));
     let response = args.service.client()?.get(&path, Duration::ZERO)?;
     args.service.printer().show(&response, |history: CircuitHistoryResponse| {
@@ -53,22 +53,22 @@ pub(super) fn list(args: &HistoryArgs) -> Result<Verdict, Failure> {
             [entry.version, cell(&entry.since), origin, key, cell(&entry.curve), rollback]
         })
     })?;
-    Ok(Verdict::Done)
+    Ok(ExitStatus::Done)
 }
 
-pub(super) fn roll_back(args: &RollbackArgs) -> Result<Verdict, Failure> {
+pub(super) fn roll_back(args: &RollbackArgs) -> Result<ExitStatus, Failure> {
     let path = circuit_path(&args.circuit);
     let CircuitHistoryResponse { circuit: name, versions, .. } =
         args.service.client()?.read(&format!("{path}/history"), EXCHANGE_TIMEOUT)?;
     let Some(to) = args.to.clone().or_else(|| previous(&name, &versions)) else {
-        return Ok(Verdict::No);
+        return Ok(ExitStatus::No);
     };
     let current = versions.into_iter().next().unwrap_or_default();
     let question = || format!("Return {name} from version {} to {to}?", current.version);
     if current.version == to {
         print_note(&printable(&format!("{name} has this version already")));
     } else if !args.consent.is_given(question)? {
-        return Ok(Verdict::No);
+        return Ok(ExitStatus::No);
     }
     let dev_key = args.dev_key.then_some(true);
     let body = RollbackRequest { to, from: Some(current.version), dev_key };
@@ -87,7 +87,7 @@ pub(super) fn roll_back(args: &RollbackArgs) -> Result<Verdict, Failure> {
         let version = cell(&circuit.version);
         format!("{}\n  version {version}", describe(circuit))
     })?;
-    Ok(Verdict::Done)
+    Ok(ExitStatus::Done)
 }
 
 /// The previous version. If the circuit cannot go back to it, this says why, and picks no other.

@@ -4,7 +4,7 @@ use super::{circuit_path, describe};
 use crate::client::decode;
 use crate::output::cell;
 use crate::transfer::{PAUSE, Progress, retry};
-use crate::{Failure, ServiceArgs, Verdict, print_note};
+use crate::{ExitStatus, Failure, ServiceArgs, print_note};
 use bytes::Bytes;
 use hyper::Method;
 use std::time::Duration;
@@ -24,7 +24,7 @@ pub(super) struct PrepareArgs {
     service: ServiceArgs,
 }
 
-pub(super) fn run(args: &PrepareArgs) -> Result<Verdict, Failure> {
+pub(super) fn run(args: &PrepareArgs) -> Result<ExitStatus, Failure> {
     let path = circuit_path(&args.circuit);
     let method = if args.off { Method::DELETE } else { Method::PUT };
     let mut response = args.service.at_leader(|client| {
@@ -49,17 +49,18 @@ pub(super) fn run(args: &PrepareArgs) -> Result<Verdict, Failure> {
     let note = match &*state(&circuit) {
         "included" if args.off => "add the circuit again with its original key (`--replace`)",
         "" if args.wait => "the preparation was turned off, or the key was replaced",
-        "failed" => return Ok(Verdict::No),
-        _ => return Ok(Verdict::Done),
+        "failed" => return Ok(ExitStatus::No),
+        _ => return Ok(ExitStatus::Done),
     };
     print_note(note);
-    Ok(Verdict::No)
+    Ok(ExitStatus::No)
 }
 
 /// The state of a circuit's preparation, if it has one.
 pub(super) fn summary(circuit: &CircuitDocument) -> Option<String> {
     let state = cell(&circuit.preparation);
-    let (percent, cause) = (cell(&circuit.preparation_progress), cell(&circuit.preparation_error));
+    let percent = cell(&circuit.preparation_progress);
+    let cause = cell(&circuit.preparation_error);
     let text = match &*state {
         "" => return None,
         "waiting" => "waiting for an idle worker with enough memory".to_owned(),

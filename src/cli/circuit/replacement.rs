@@ -88,11 +88,11 @@ pub(super) fn warn_if_unchecked(circuit: &CircuitDocument) {
 /// What the old version has and the new one lacks.
 fn losses(old: &CircuitDocument, new: &CircuitDocument) -> Vec<String> {
     let is_lost = |has: &dyn Fn(&CircuitDocument) -> bool| has(old) && !has(new);
-    let has_file = |of: &CircuitDocument, kind: &str| of.files.iter().any(|it| it == kind);
-    let files = FILES.iter().filter(|(kind, _)| is_lost(&|it| has_file(it, kind)));
+    let has_file = |of: &CircuitDocument, kind: &str| of.files.iter().any(|file| file == kind);
+    let files = FILES.iter().filter(|(kind, _)| is_lost(&|document| has_file(document, kind)));
     let others = [
         (
-            is_lost(&|it| !matches!(&*cell(&it.key_origin), "" | "dev")),
+            is_lost(&|document| !matches!(&*cell(&document.key_origin), "" | "dev")),
             "the .zkey: the new key only suits development",
         ),
         (
@@ -100,20 +100,21 @@ fn losses(old: &CircuitDocument, new: &CircuitDocument) -> Vec<String> {
             "the origin `ceremony`: it needs a ceremony's .zkey with its .r1cs and .ptau",
         ),
         (
-            is_lost(&|it| !matches!(&*cell(&it.preparation), "" | "failed")),
+            is_lost(&|document| !matches!(&*cell(&document.preparation), "" | "failed")),
             "the prepared points: `zkpnet circuit prepare` computes new ones",
         ),
         (
-            is_lost(&|it| it.has_witness_program),
+            is_lost(&|document| document.has_witness_program),
             "the witness program: worker.programs needs the digest that `zkpnet circuit show` prints",
         ),
         (
-            is_lost(&|it| it.inputs.iter().any(|list| !list.is_empty()))
+            is_lost(&|document| document.inputs.iter().any(|list| !list.is_empty()))
                 && !has_file(new, "wasm")
                 && has_file(new, "sym") == has_file(old, "sym"),
             "the list of inputs: without --inputs, a witness program gets no JSON",
         ),
     ];
-    let others = others.into_iter().filter(|(is_lost, _)| *is_lost).map(|(_, it)| it.to_owned());
+    let others =
+        others.into_iter().filter(|(is_lost, _)| *is_lost).map(|(_, text)| text.to_owned());
     files.map(|(kind, result)| format!("the .{kind}: {result}")).chain(others).collect()
 }

@@ -5,7 +5,7 @@ use super::{BUCKET_ADVICE, PROBE_LIMIT, Report, Status, check_certificate, now};
 use crate::Failure;
 use crate::client::{CallError, decode, is_exposed, url_of};
 use crate::cluster_files::{FILES, describe_bucket, name, names};
-use crate::context::Place;
+use crate::context::Endpoint;
 use crate::examination::{Complaint, Examination, HEALTH_LIMIT, complaints, examine, findings_in};
 use crate::leader::RESPONSE_LIMIT;
 use crate::output::cell;
@@ -19,9 +19,10 @@ use zkpnet_base::finding::{
 };
 use zkpnet_base::net::accepts;
 
-pub(super) fn check_cluster(place: &Place, report: &mut Report) -> Result<(), Failure> {
-    let client = place.client(&place.server)?;
-    let Examination { page: cluster, findings, .. } = match examine(place, &client, HEALTH_LIMIT) {
+pub(super) fn check_cluster(endpoint: &Endpoint, report: &mut Report) -> Result<(), Failure> {
+    let client = endpoint.client(&endpoint.server)?;
+    let Examination { page: cluster, findings, .. } = match examine(endpoint, &client, HEALTH_LIMIT)
+    {
         Ok(examination) => examination,
         Err(error) => {
             let advice = if matches!(error, CallError::Problem { status: 401 | 403, .. }) {
@@ -35,7 +36,7 @@ pub(super) fn check_cluster(place: &Place, report: &mut Report) -> Result<(), Fa
         }
     };
     let members = &cluster.members;
-    check_entrance(&place.server, members, report);
+    check_join_mode(&endpoint.server, members, report);
     // What a removed member says about files and workers is out of date.
     if let Some(removed) = findings.iter().find(|finding| finding.code == "removed") {
         report_health(removed, report);
@@ -56,8 +57,8 @@ pub(super) fn check_cluster(place: &Place, report: &mut Report) -> Result<(), Fa
         report.add(Status::Problem, "cluster", complaint.to_string(), advice);
     }
     // Without the right to the names, the complaints above still have the numbers.
-    if let Ok(census) = client.read(FILES, HEALTH_LIMIT) {
-        check_files(&census, report);
+    if let Ok(replica_report) = client.read(FILES, HEALTH_LIMIT) {
+        check_files(&replica_report, report);
     }
     let ends = members.iter().filter_map(|one| {
         let end = OffsetDateTime::parse(one.certificate_ends_at.as_ref()?, &Rfc3339);
@@ -68,11 +69,12 @@ pub(super) fn check_cluster(place: &Place, report: &mut Report) -> Result<(), Fa
     }
     let mut reports = vec![findings];
     for one in members.iter().filter(|one| one.reachable) {
-        reports.push(check_member(one, place, report)?);
+        reports.push(check_member(one, endpoint, report)?);
     }
     let findings = HealthFinding::merge(reports);
     findings.iter().for_each(|finding| report_health(finding, report));
-    let workers = match client.list_within("workers", RESPONSE_LIMIT).and_then(|it| decode(&it)) {
+    let workers = match client.list_within("workers", RESPONSE_LIMIT).and_then(|body| decode(&body))
+    {
         Ok(WorkerListResponse { workers, .. }) => workers,
         Err(error) => {
             let advice = "set ZKPNET_API_KEY, or use --token-file";
@@ -80,14 +82,14 @@ pub(super) fn check_cluster(place: &Place, report: &mut Report) -> Result<(), Fa
             Vec::new()
         }
     };
-    check_workers(&workers, findings.iter().any(|it| it.code == "no_worker"), report);
+    check_workers(&workers, findings.iter().any(|finding| finding.code == "no_worker"), report);
     check_versions(members, &workers, report);
     check_circuits(&client, report);
     Ok(())
 }
 
 /// Warns if the service was asked without TLS. [`check_member`] does so for a member's own address.
-fn check_entrance(server: &str, members: &[MemberDocument], report: &mut Report) {
+fn check_join_mode(server: &str, members: &[MemberDocument], report: &mut Report) {
     let is_member = |one: &MemberDocument| server == format!("http://{}", cell(&one.http_address));
     if is_exposed(server) && !members.iter().any(is_member) {
         let found = format!("private inputs and API keys reach {server} unencrypted");
@@ -97,8 +99,8 @@ fn check_entrance(server: &str, members: &[MemberDocument], report: &mut Report)
 }
 
 /// Names the files that members lack.
-fn check_files(census: &FilesResponse, report: &mut Report) {
-    if let Some(bucket) = &census.bucket {
+fn check_files(replica_report: &FilesResponse, report: &mut Report) {
+    if let Some(bucket) = &replica_report.bucket {
         let (status, advice) = match (bucket.unused.is_none(), bucket.error.is_none()) {
             (false, _) => {
                 (Status::Warning, "give all coordinators the same bucket settings, or none")
@@ -112,8 +114,8 @@ fn check_files(census: &FilesResponse, report: &mut Report) {
             report.add(Status::Problem, "files", format!("not in the bucket: {file}"), advice);
         }
     }
-    let nowhere = names(&census.nowhere);
-    for one in &census.members {
+    let nowhere = names(&replica_report.nowhere);
+    for one in &replica_report.members {
         for (state, files) in [("missing", &one.missing), ("damaged", &one.damaged)] {
             for file in names(files) {
                 let found = format!("{state} on {}: {file}", one.name);
@@ -130,7 +132,7 @@ fn check_files(census: &FilesResponse, report: &mut Report) {
         report.add(Status::Problem, "files", format!("on no reachable member: {file}"), advice);
     }
     // The task of a lost input has failed, which leaves nothing to do.
-    for file in census.lost.files.iter().filter(|file| file.task_id.is_none()) {
+    for file in replica_report.lost.files.iter().filter(|file| file.task_id.is_none()) {
         let advice = "the circuit takes no tasks: add it again, or replace its key";
         report.add(Status::Warning, "files", format!("lost: {}", name(file)), advice);
     }
@@ -168,18 +170,20 @@ const CLOCK_ERROR_MAX: u64 = 2;
 /// Asks a member itself for its time, and returns its findings.
 fn check_member(
     one: &MemberDocument,
-    place: &Place,
+    endpoint: &Endpoint,
     report: &mut Report,
 ) -> Result<Vec<HealthFinding>, Failure> {
-    let (name, address) = (&one.name, cell(&one.http_address));
+    let name = &one.name;
+    let address = cell(&one.http_address);
     let ask = |server: &str| -> Result<_, Failure> {
-        let (before, client) = (now(), place.client_without_credentials(server)?);
+        let before = now();
+        let client = endpoint.client_without_credentials(server)?;
         Ok(client.get_with_time("/health", PROBE_LIMIT).map(|response| (before, response)))
     };
-    let scheme = place.server.split_once("://").map_or("http", |(scheme, _)| scheme);
+    let scheme = endpoint.server.split_once("://").map_or("http", |(scheme, _)| scheme);
     // The only member of `zkpnet dev` has no address for others.
     let mut server =
-        if address.is_empty() { place.server.clone() } else { format!("{scheme}://{address}") };
+        if address.is_empty() { endpoint.server.clone() } else { format!("{scheme}://{address}") };
     let mut response = ask(&server)?;
     // A gateway or a proxy need not have the scheme of the members behind it.
     let is_open = response.is_err() && accepts(&address, PROBE_LIMIT);
@@ -247,7 +251,7 @@ fn check_workers(workers: &[WorkerDocument], is_one_overdue: bool, report: &mut 
         report.add(status, "workers", "none is active", advice);
     }
     for worker in paused {
-        let (cause, advice) = match worker.paused.iter().any(|it| it.reason == "given_back") {
+        let (cause, advice) = match worker.paused.iter().any(|pause| pause.reason == "given_back") {
             true => (
                 "it returns its tasks",
                 "its log says why; check its disk, its memory and `zkpnet cluster files`",
@@ -274,8 +278,9 @@ fn check_workers(workers: &[WorkerDocument], is_one_overdue: bool, report: &mut 
 fn check_versions(members: &[MemberDocument], workers: &[WorkerDocument], report: &mut Report) {
     let of_workers = workers.iter().map(|worker| worker.version.clone());
     let versions: BTreeSet<_> =
-        members.iter().flat_map(|it| it.version.clone()).chain(of_workers).collect();
-    let versions: Vec<String> = versions.into_iter().filter(|it| !it.is_empty()).collect();
+        members.iter().flat_map(|member| member.version.clone()).chain(of_workers).collect();
+    let versions: Vec<String> =
+        versions.into_iter().filter(|version| !version.is_empty()).collect();
     match versions.as_slice() {
         [] => {}
         [version] => report.ok("versions", format!("all processes have {version}")),
@@ -300,7 +305,7 @@ mod tests {
         let mut report = Report::default();
         for host in ["gateway", "member", "localhost", "127.0.0.2", "[::1]"] {
             for scheme in ["http", "https"] {
-                check_entrance(&format!("{scheme}://{host}:8090"), &members, &mut report);
+                check_join_mode(&format!("{scheme}://{host}:8090"), &members, &mut report);
             }
         }
         let expected = "private inputs and API keys reach http://gateway:8090 unencrypted";

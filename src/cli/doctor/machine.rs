@@ -2,7 +2,7 @@
 
 use super::{BUCKET_ADVICE, DoctorArgs, PROBE_LIMIT, Report, Status, check_certificate, now};
 use crate::config::{Certificate, check_secrets};
-use crate::context::{Access, Place};
+use crate::context::{Access, Endpoint};
 use crate::node_args::{LoadArgs, load_whole};
 use crate::own_node::{OwnNode, local_url, role_of};
 use crate::service_user::unreadable_files;
@@ -15,7 +15,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 use zkpnet_base::net::accepts;
 use zkpnet_base::telemetry::disk_space;
-use zkpnet_base::tls::Flaw;
+use zkpnet_base::tls::Defect;
 use zkpnet_config::{Config, Loaded, Role};
 use zkpnet_store::bucket::{Bucket, Note};
 
@@ -40,27 +40,34 @@ pub(super) fn check_configuration(args: &DoctorArgs, report: &mut Report) -> Opt
 }
 
 /// A node that cannot be asked is a finding, so that the findings before it are printed.
-pub(super) fn own_place(access: &Access, node: &OwnNode, report: &mut Report) -> Option<Place> {
-    let place = access.place_of(node);
-    if let Err(Failure::Usage(error)) = &place {
+pub(super) fn own_endpoint(
+    access: &Access,
+    node: &OwnNode,
+    report: &mut Report,
+) -> Option<Endpoint> {
+    let endpoint = access.endpoint_of(node);
+    if let Err(Failure::Usage(error)) = &endpoint {
         let advice = "correct this, or name the service with --server";
         report.add(Status::Problem, "cluster", in_words(error), advice);
     }
-    place.ok()
+    endpoint.ok()
 }
 
 /// Checks what a process of the role needs. Returns whether it runs.
 fn check_machine(loaded: &Loaded, report: &mut Report) -> bool {
-    let (role, config) = (loaded.role, &loaded.config);
+    let role = loaded.role;
+    let config = &loaded.config;
     match check_secrets(config) {
         Ok(certificates) => {
             report.ok("configuration", format!("valid for the role {role}"));
             for Certificate { setting, ends_at, flaws } in certificates {
                 check_certificate(setting, ends_at, now(), report);
-                for (flaw, is_refused) in flaws.into_iter().filter(|it| it.0 != Flaw::Expired) {
+                for (defect, is_refused) in
+                    flaws.into_iter().filter(|entry| entry.0 != Defect::Expired)
+                {
                     let status = if is_refused { Status::Problem } else { Status::Warning };
                     let advice = "docs/tls.md says what a certificate needs";
-                    report.add(status, "certificate", format!("{setting}: {flaw}"), advice);
+                    report.add(status, "certificate", format!("{setting}: {defect}"), advice);
                 }
             }
         }
@@ -107,7 +114,9 @@ fn check_bucket(config: &Config, report: &mut Report) {
 }
 
 fn check_ports(role: Role, config: &Config, is_running: bool, report: &mut Report) {
-    let (http, raft, grpc) = (&config.http, &config.raft, &config.grpc);
+    let http = &config.http;
+    let raft = &config.raft;
+    let grpc = &config.grpc;
     let mut ports = vec![("http.port", &http.host, http.port)];
     if role == Role::Coordinator {
         ports.push(("raft.raft_port", &raft.host, raft.raft_port));
@@ -190,7 +199,8 @@ fn fsync_times(folder: &Path) -> io::Result<Vec<Duration>> {
 }
 
 fn write_and_fsync(path: &Path) -> io::Result<Vec<Duration>> {
-    let (mut file, began) = (File::create(path)?, Instant::now());
+    let mut file = File::create(path)?;
+    let began = Instant::now();
     let mut times = Vec::new();
     while times.len() < FSYNCS && began.elapsed() < FSYNCS_LIMIT {
         file.write_all(&[0; 4096])?;
@@ -229,7 +239,8 @@ fn check_neighbours(role: Role, config: &Config, report: &mut Report) {
         }
         Role::Gateway => vec![("gateway.coordinators", texts(&config.gateway.coordinators))],
         Role::Coordinator => {
-            let (raft, database) = (&config.raft, &config.database);
+            let raft = &config.raft;
+            let database = &config.database;
             let peers = raft.peers.iter().map(|peer| peer.address.to_string());
             let own = raft.advertise_address.to_string();
             let server = database.host.iter().map(|host| host.with_port(database.port)).collect();

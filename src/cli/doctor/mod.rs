@@ -6,9 +6,9 @@ mod cluster;
 mod machine;
 
 use super::context::GATEWAY;
-use super::{Failure, ServiceArgs, Verdict, printable};
+use super::{ExitStatus, Failure, ServiceArgs, printable};
 use cluster::check_cluster;
-use machine::{check_configuration, own_place};
+use machine::{check_configuration, own_endpoint};
 use serde::Serialize;
 use serde_json::json;
 use std::time::Duration;
@@ -65,7 +65,8 @@ impl Report {
         found: impl Into<String>,
         advice: impl Into<String>,
     ) {
-        let (found, advice) = (found.into(), advice.into());
+        let found = found.into();
+        let advice = advice.into();
         self.0.push(Finding { status, check, found, advice });
     }
 
@@ -90,30 +91,31 @@ impl Report {
                 lines.push(format!("{:24}-> {advice}", ""));
             }
         }
-        let (problems, warnings) = (self.count(Status::Problem), self.count(Status::Warning));
+        let problems = self.count(Status::Problem);
+        let warnings = self.count(Status::Warning);
         lines.push(format!("\nproblems: {problems}, warnings: {warnings}"));
         lines.join("\n")
     }
 }
 
-pub(super) fn run(args: &DoctorArgs) -> Result<Verdict, Failure> {
+pub(super) fn run(args: &DoctorArgs) -> Result<ExitStatus, Failure> {
     let mut report = Report::default();
     let access = &args.service.access;
-    let place = if args.role.is_some() || access.config.is_some() {
+    let endpoint = if args.role.is_some() || access.config.is_some() {
         let node = check_configuration(args, &mut report);
-        match (access.named_place()?, node) {
-            (None, Some(node)) => own_place(access, &node, &mut report),
+        match (access.named_endpoint()?, node) {
+            (None, Some(node)) => own_endpoint(access, &node, &mut report),
             (named, _) => named,
         }
     } else {
-        Some(access.place(GATEWAY)?)
+        Some(access.endpoint(GATEWAY)?)
     };
-    if let Some(place) = place {
-        check_cluster(&place, &mut report)?;
+    if let Some(endpoint) = endpoint {
+        check_cluster(&endpoint, &mut report)?;
     }
     let response = json!({"findings": report.0});
     args.service.printer().print(&response, |_| report.text())?;
-    Ok(if report.count(Status::Problem) == 0 { Verdict::Done } else { Verdict::No })
+    Ok(if report.count(Status::Problem) == 0 { ExitStatus::Done } else { ExitStatus::No })
 }
 
 fn now() -> i64 {
@@ -157,6 +159,8 @@ mod tests {
             (Status::Ok, "raft.cert_file is valid for 30 days"),
         ];
         assert_eq!(found(&report), expected);
-        assert!(report.0.iter().all(|it| it.advice.is_empty() == (it.status == Status::Ok)));
+        assert!(
+            report.0.iter().all(|check| check.advice.is_empty() == (check.status == Status::Ok))
+        );
     }
 }

@@ -5,7 +5,7 @@ mod plan;
 mod process;
 
 use super::client::Client;
-use super::{Failure, Verdict, as_text, print_line, print_warning, system};
+use super::{ExitStatus, Failure, as_text, print_line, print_warning, system};
 use anyhow::{Context as _, ensure};
 use plan::{COORDINATORS, Node, Plan, WORKERS_MAX, token_in};
 use process::{POLL, Process, remove, stop_together};
@@ -43,7 +43,7 @@ enum LocalCommand {
     },
 }
 
-pub(super) fn run(LocalArgs { mut command }: LocalArgs) -> Result<Verdict, Failure> {
+pub(super) fn run(LocalArgs { mut command }: LocalArgs) -> Result<ExitStatus, Failure> {
     use LocalCommand::{Bootstrap, Run, Start, Stop};
     let (Start(plan) | Stop(plan) | Run(plan) | Bootstrap { plan, .. }) = &mut command;
     plan.data = std::path::absolute(&plan.data).context("--data").map_err(Failure::Usage)?;
@@ -53,11 +53,11 @@ pub(super) fn run(LocalArgs { mut command }: LocalArgs) -> Result<Verdict, Failu
         Run(plan) => run_until_interrupted(plan),
         Bootstrap { yes: false, plan } if !is_confirmed(plan)? => {
             say("nothing was changed");
-            return Ok(Verdict::No);
+            return Ok(ExitStatus::No);
         }
         Bootstrap { plan, .. } => bootstrap(plan),
     };
-    result.map(|()| Verdict::Done).map_err(Failure::Refused)
+    result.map(|()| ExitStatus::Done).map_err(Failure::Refused)
 }
 
 /// A closed terminal or pipe must not leave the cluster half started or half stopped.
@@ -103,7 +103,8 @@ fn launch(plan: &Plan, node: Node) -> anyhow::Result<()> {
 /// API keys would otherwise make its own token, which the other two refuse.
 fn share_secrets(plan: &Plan, node: Node) -> anyhow::Result<()> {
     let copy = |from: &Path, to: &Path| write_secret(to, &std::fs::read(from)?);
-    let (token, first) = (token_in(&plan.data), token_in(&plan.folder(COORDINATORS[0])));
+    let token = token_in(&plan.data);
+    let first = token_in(&plan.folder(COORDINATORS[0]));
     if !token.try_exists()? && first.try_exists()? {
         copy(&first, &token)?;
     }
@@ -167,8 +168,8 @@ fn run_until_interrupted(plan: &Plan) -> anyhow::Result<()> {
 fn is_confirmed(plan: &Plan) -> io::Result<bool> {
     let folder = as_text(&plan.data.to_string_lossy());
     write!(io::stderr(), "This removes all tasks in {folder}. Go on? [y/N] ")?;
-    let answer = io::stdin().lock().take(64).lines().next().and_then(Result::ok);
-    Ok(answer.is_some_and(|answer| ["y", "yes"].contains(&&*answer.trim().to_lowercase())))
+    let response = io::stdin().lock().take(64).lines().next().and_then(Result::ok);
+    Ok(response.is_some_and(|response| ["y", "yes"].contains(&&*response.trim().to_lowercase())))
 }
 
 /// The first coordinator creates the new cluster, because its name sorts first.

@@ -145,7 +145,8 @@ impl Plan {
         let url = |node: Node| format!("{:14} http://{}", node.name(), self.http_address(node));
         let mut lines = vec![format!("{}/api/v1/tasks", url(Node::Gateway))];
         lines.extend((1..=3).map(|n| {
-            let (grpc, raft) = (address(self.grpc_port(n)), address(self.raft_port(n)));
+            let grpc = address(self.grpc_port(n));
+            let raft = address(self.raft_port(n));
             format!("{}/health   workers {grpc}   raft {raft}", url(Node::Coordinator(n)))
         }));
         lines.extend((1..=self.workers).map(|n| format!("{}/health", url(Node::Worker(n)))));

@@ -36,7 +36,7 @@ impl Process<'_> {
     pub(super) fn pid(&self) -> Option<u32> {
         let pid = fs::read_to_string(self.file("pid")).ok()?.trim().parse().ok()?;
         let started = system::start_time(pid)?;
-        let is_noted = fs::read_to_string(self.file("started")).is_ok_and(|it| it == started);
+        let is_noted = fs::read_to_string(self.file("started")).is_ok_and(|text| text == started);
         is_noted.then_some(pid)
     }
 
@@ -113,7 +113,8 @@ pub(super) fn remove(path: &Path) -> anyhow::Result<()> {
 }
 
 fn tail(path: &Path) -> io::Result<String> {
-    let (mut file, mut bytes) = (File::open(path)?, Vec::new());
+    let mut file = File::open(path)?;
+    let mut bytes = Vec::new();
     file.seek(SeekFrom::Start(file.metadata()?.len().saturating_sub(TAIL_BYTES)))?;
     file.take(TAIL_BYTES).read_to_end(&mut bytes)?;
     let text = String::from_utf8_lossy(&bytes);

@@ -82,7 +82,8 @@ impl Bundle {
         struct Head {
             zkpnet_bundle: u32,
         }
-        let (bytes, name) = (read_bytes(file, BYTES_MAX)?, file.display());
+        let bytes = read_bytes(file, BYTES_MAX)?;
+        let name = file.display();
         // serde's own message may quote a secret.
         let damaged = |error: serde_json::Error| {
             anyhow!("{name} is damaged at line {}, or is no bundle of `cluster init`", error.line())

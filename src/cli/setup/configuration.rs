@@ -150,7 +150,8 @@ fn membership(bundle: &Bundle, own: &Node) -> String {
 
 /// A worker has a folder of its own, because a coordinator may run on its host.
 fn worker(bundle: &Bundle, node: &Node, layout: &Layout) -> String {
-    let coordinators = bundle.with_role(Role::Coordinator).map(|it| it.host.with_port(GRPC_PORT));
+    let coordinators =
+        bundle.with_role(Role::Coordinator).map(|node| node.host.with_port(GRPC_PORT));
     format!(
         "worker:\n  id: {id}\n  coordinator_address: {coordinators}\n{tls}\n\
          {https}\n\

@@ -5,7 +5,7 @@ use super::folder::{Folder, bundle_file, credentials, keys_folder, read_plan};
 use super::host::{Host, Node, Role};
 use super::plan::Plan;
 use super::system::{BACKUP_TIMER, lock};
-use crate::{Failure, Verdict, print_line, print_warning, stored_contexts, table};
+use crate::{ExitStatus, Failure, print_line, print_warning, stored_contexts, table};
 use anyhow::{Context as _, ensure};
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -58,9 +58,9 @@ const fn is_plain(c: char) -> bool {
     c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-')
 }
 
-pub(crate) fn init(args: &InitArgs) -> Result<Verdict, Failure> {
+pub(crate) fn init(args: &InitArgs) -> Result<ExitStatus, Failure> {
     print_line(&write_all(args).map_err(Failure::Usage)?)?;
-    Ok(Verdict::Done)
+    Ok(ExitStatus::Done)
 }
 
 /// Returns what to print.
@@ -82,7 +82,8 @@ fn write_all(args: &InitArgs) -> anyhow::Result<String> {
     }
     for host in args.removed.iter().filter(|host| !plan.hosts().contains(host)) {
         // A later host at this address gets keys of its own.
-        let (file, keys) = (bundle_file(&args.out, host), keys_folder(&args.out, host));
+        let file = bundle_file(&args.out, host);
+        let keys = keys_folder(&args.out, host);
         for (path, removed) in
             [(&file, std::fs::remove_file(&file)), (&keys, std::fs::remove_dir_all(&keys))]
         {
@@ -185,7 +186,8 @@ fn next_steps(old: Option<&Plan>, plan: &Plan, written: &[&Host], out: &Path) ->
             let context = context_of(plan, asked);
             lines.push(format!("  zkpnet cluster remove {} --context {context}", node.name()));
         }
-        let (host, unit) = (&node.host, node.role.unit());
+        let host = &node.host;
+        let unit = node.role.unit();
         let timer = (node.role == Role::Coordinator).then(|| format!(" {BACKUP_TIMER}"));
         let timer = timer.unwrap_or_default();
         lines.push(format!("  ssh root@{host} systemctl disable --now {unit}{timer}"));

@@ -8,12 +8,12 @@ use super::bundle::Bundle;
 use super::configuration::{HostFile, Kind, Layout, files};
 use super::host::Role;
 use super::host_rotation::allow_step;
-use super::placing::{Outcome, Record, decide, place, proposal};
+use super::placing::{Outcome, Record, decide, position, proposal};
 use super::rotation::Secret;
 use super::system::{self, BACKUP_TIMER, Owner, is_active, make_folder, tool};
 use crate::config::{check_secrets, refuse_flaws};
 use crate::node_args::load_whole;
-use crate::{Failure, Verdict, print_error, print_line, print_note, print_warning, table};
+use crate::{ExitStatus, Failure, print_error, print_line, print_note, print_warning, table};
 use anyhow::{Context as _, anyhow, ensure};
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -44,13 +44,13 @@ pub struct InstallArgs {
     rotation: Option<Secret>,
 }
 
-pub(crate) fn install(args: &InstallArgs) -> Result<Verdict, Failure> {
+pub(crate) fn install(args: &InstallArgs) -> Result<ExitStatus, Failure> {
     let bundle = Bundle::read(&args.bundle).map_err(Failure::Usage)?;
     let Installed { overview, changed } = install_files(&bundle, args).map_err(Failure::Usage)?;
     // The services start even if nobody reads the output.
     let _ = print_line(&overview);
     if args.root.is_some() || args.no_start || args.rotation.is_some() {
-        return Ok(Verdict::Done);
+        return Ok(ExitStatus::Done);
     }
     start(&bundle, &changed)
 }
@@ -87,7 +87,7 @@ fn install_files(bundle: &Bundle, args: &InstallArgs) -> anyhow::Result<Installe
     let running = std::env::current_exe()?;
     let program = if user.is_some() { system::provide_units(&root, &running)? } else { running };
     let files: Vec<(&HostFile, Outcome)> = files.iter().zip(outcomes).collect();
-    place(bundle, &files, etc, record, readers)?;
+    position(bundle, &files, etc, record, readers)?;
     warn(bundle, &files, etc);
     for node in bundle.own() {
         check_as(user, &program, node.role, etc)
@@ -170,7 +170,8 @@ fn check_as(user: Option<Owner>, program: &Path, role: Role, etc: &Path) -> anyh
 fn warn(bundle: &Bundle, files: &[(&HostFile, Outcome)], etc: &Path) {
     for (file, outcome) in files {
         let path = etc.join(&file.name);
-        let (proposal, path) = (proposal(&path), path.display());
+        let proposal = proposal(&path);
+        let path = path.display();
         match outcome {
             Outcome::Conflict | Outcome::Edited if proposal.exists() => print_warning(&format!(
                 "{path} has your edits, and lacks the bundle's changes: take them from {}, and \
@@ -195,7 +196,7 @@ fn warn(bundle: &Bundle, files: &[(&HostFile, Outcome)], etc: &Path) {
     }
 }
 
-fn start(bundle: &Bundle, changed: &[Role]) -> Result<Verdict, Failure> {
+fn start(bundle: &Bundle, changed: &[Role]) -> Result<ExitStatus, Failure> {
     let nodes: Vec<_> = bundle.own().map(|node| (node, is_active(&node.role.unit()))).collect();
     let units: Vec<String> = bundle.own().map(|node| node.role.unit()).collect();
     let mut enable = vec!["enable", "--now"];
@@ -206,14 +207,15 @@ fn start(bundle: &Bundle, changed: &[Role]) -> Result<Verdict, Failure> {
     if nodes.iter().any(|(_, ran)| !ran) {
         std::thread::sleep(SETTLE_TIME);
     }
-    let mut verdict = Verdict::Done;
+    let mut verdict = ExitStatus::Done;
     for (node, ran) in nodes {
-        let (name, unit) = (node.name(), node.role.unit());
+        let name = node.name();
+        let unit = node.role.unit();
         if !is_active(&unit) {
             let log = tool("journalctl", &["--no-pager", "-o", "cat", "-n", "5", "-u", &unit]);
             let log = log.unwrap_or_default();
             print_error(&format!("{name} has stopped; `journalctl -u {unit}` ends with:\n{log}"));
-            verdict = Verdict::No;
+            verdict = ExitStatus::No;
         } else if ran && changed.contains(&node.role) {
             print_line(&format!(
                 "{name} runs with its earlier configuration: `systemctl restart {unit}`, on one \

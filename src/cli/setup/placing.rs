@@ -43,7 +43,8 @@ impl Record {
             etc.display()
         );
         ensure!(self.plan == bundle.plan, "this machine belongs to another cluster; {remedy}");
-        let (own, other) = (&self.host, &bundle.host);
+        let own = &self.host;
+        let other = &bundle.host;
         ensure!(own == other, "this machine is {own}, and the bundle is for {other}; {remedy}");
         ensure!(
             self.revision <= bundle.revision,
@@ -120,7 +121,7 @@ pub(super) fn decide(
 }
 
 /// Writes the files and then the record, so that an interrupted run can be repeated.
-pub(super) fn place(
+pub(super) fn position(
     bundle: &Bundle,
     files: &[(&HostFile, Outcome)],
     etc: &Path,
@@ -129,7 +130,8 @@ pub(super) fn place(
 ) -> anyhow::Result<()> {
     let mut offered = record.map(|record| record.offered).unwrap_or_default();
     for (file, outcome) in files {
-        let (path, content) = (etc.join(&file.name), file.content.as_bytes());
+        let path = etc.join(&file.name);
+        let content = file.content.as_bytes();
         match outcome {
             Outcome::Written | Outcome::Replaced => write(&path, content, MODE, owner)?,
             Outcome::Conflict => write(&proposal(&path), content, MODE, owner)?,
@@ -144,7 +146,9 @@ pub(super) fn place(
             offered.insert(file.name.clone(), digest(content));
         }
     }
-    let (plan, host, revision) = (bundle.plan, bundle.host.clone(), bundle.revision);
+    let plan = bundle.plan;
+    let host = bundle.host.clone();
+    let revision = bundle.revision;
     let record = serde_json::to_string_pretty(&Record { plan, host, revision, offered })? + "\n";
     write(&etc.join(RECORD), record.as_bytes(), MODE, owner)
 }

@@ -28,7 +28,8 @@ pub(super) struct Plan {
 
 impl Plan {
     pub(super) fn new(name: String) -> Self {
-        let (nodes, last_numbers) = (Vec::new(), BTreeMap::new());
+        let nodes = Vec::new();
+        let last_numbers = BTreeMap::new();
         Self { id: Uuid::new_v4(), name, revision: 0, joins: false, nodes, last_numbers }
     }
 

@@ -10,7 +10,7 @@ use super::plan::Plan;
 use super::system::{lock, run_with_input};
 use crate::terminal::is_confirmed;
 use crate::tls::{CA, CA_KEY};
-use crate::{Failure, Verdict, print_line, print_note, printable};
+use crate::{ExitStatus, Failure, print_line, print_note, printable};
 use anyhow::Context as _;
 use clap::ValueEnum as _;
 use serde::{Deserialize, Serialize};
@@ -123,7 +123,7 @@ struct Rotation<'a> {
     _lock: File,
 }
 
-pub(crate) fn rotate(args: &RotateArgs) -> Result<Verdict, Failure> {
+pub(crate) fn rotate(args: &RotateArgs) -> Result<ExitStatus, Failure> {
     let mut rotation = Rotation::open(args.secret, &args.out).map_err(Failure::Usage)?;
     let steps = args.secret.steps();
     while let Some(&step) = steps.get(rotation.progress.steps_done) {
@@ -131,7 +131,7 @@ pub(crate) fn rotate(args: &RotateArgs) -> Result<Verdict, Failure> {
             && !is_confirmed(&format!("{duty} Is that done?"))?
         {
             print_note(&format!("the rotation is not finished. {duty} Then add --yes to finish."));
-            return Ok(Verdict::NoAnswer);
+            return Ok(ExitStatus::NoAnswer);
         }
         let remedy = "the rotation is not finished, and needs all hosts and their nodes running: \
                       correct this, and run the same command again";
@@ -146,7 +146,7 @@ pub(crate) fn rotate(args: &RotateArgs) -> Result<Verdict, Failure> {
     if matches!(args.secret, Secret::Ca | Secret::Token) {
         print_note("open connections stay open: if the old one has leaked, restart each node");
     }
-    Ok(Verdict::Done)
+    Ok(ExitStatus::Done)
 }
 
 fn progress_file(secret: Secret, folder: &Path) -> PathBuf {

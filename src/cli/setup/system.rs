@@ -42,7 +42,7 @@ pub(super) struct Owner {
 pub(super) fn set_access(path: &Path, mode: u32, owner: Option<Owner>) -> anyhow::Result<()> {
     #[cfg(unix)]
     owner
-        .map_or(Ok(()), |it| std::os::unix::fs::chown(path, Some(it.user), Some(it.group)))
+        .map_or(Ok(()), |user| std::os::unix::fs::chown(path, Some(user.user), Some(user.group)))
         .and_then(|()| {
             fs::set_permissions(path, std::os::unix::fs::PermissionsExt::from_mode(mode))
         })
@@ -161,7 +161,8 @@ pub(super) fn provide_units(root: &Path, running: &Path) -> anyhow::Result<PathB
     if ["usr/lib/systemd/system", "lib/systemd/system"].iter().any(has_units) {
         return Ok(root.join("usr/bin/zkpnet"));
     }
-    let (programs, units) = (root.join(PROGRAMS), root.join("etc/systemd/system"));
+    let programs = root.join(PROGRAMS);
+    let units = root.join("etc/systemd/system");
     make_folder(&programs, 0o755, None)?;
     make_folder(&units, 0o755, None)?;
     let lacks = |path: &Path| path.symlink_metadata().is_err();
@@ -199,7 +200,10 @@ mod tests {
         fs::write(&unit, "edited").unwrap();
         fs::write(&running, "second").unwrap();
         provide_units(root.path(), &running).unwrap();
-        assert_eq!([unit, program].map(|it| fs::read_to_string(it).unwrap()), ["edited", "first"]);
+        assert_eq!(
+            [unit, program].map(|path| fs::read_to_string(path).unwrap()),
+            ["edited", "first"]
+        );
     }
 
     #[test]

@@ -66,7 +66,7 @@ fn lay_hosts(layers: &mut Layers) {
 
 /// Verifies a database on another host, unless plain links are allowed and no CA is named.
 fn lay_ssl_mode(layers: &mut Layers) {
-    let host = normal("database.host", layers).and_then(|it| DatabaseHost::from_text(&it).ok());
+    let host = normal("database.host", layers).and_then(|text| DatabaseHost::from_text(&text).ok());
     let is_remote = host.is_some_and(|host| !Host::from(host).is_loopback());
     let may_be_plain = normal("cluster.allow_plaintext", layers).as_deref() == Some("true")
         && normal("database.ca_file", layers).is_none();
@@ -172,7 +172,8 @@ fn lay_advertise_address(hostname: Option<&str>, layers: &mut Layers) {
     if layers.is_set(path) {
         return;
     }
-    let (node_id, port) = (normal("raft.node_id", layers), normal("raft.raft_port", layers));
+    let node_id = normal("raft.node_id", layers);
+    let port = normal("raft.raft_port", layers);
     let (Some(node_id), Some(port)) = (node_id, port) else { return };
     let peers = normal("raft.peers", layers).and_then(|text| Vec::<Peer>::from_text(&text).ok());
     if let Some(peer) =

@@ -52,9 +52,9 @@ pub(crate) fn lay_yaml(text: &str, name: &str, layers: &mut Layers) {
 fn no_break_space(text: &str) -> Option<Position> {
     text.lines().zip(1..).find_map(|(text, line)| {
         let mut letters = text.chars().take_while(|letter| *letter != '#');
-        let place =
+        let position =
             letters.position(|letter| matches!(letter, '\u{a0}' | '\u{2007}' | '\u{202f}'))?;
-        Some(Position { line, column: place + 1 })
+        Some(Position { line, column: position + 1 })
     })
 }
 

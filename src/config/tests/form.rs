@@ -8,9 +8,10 @@ use super::super::{LoadRequest, Role, load};
 use super::*;
 
 #[track_caller]
-fn refused(yaml: &str, place: &str, fragment: &str) {
+fn refused(yaml: &str, position: &str, fragment: &str) {
     let messages = errors(load_yaml(Role::Dev, yaml));
-    let hit = messages.iter().any(|message| message.contains(place) && message.contains(fragment));
+    let hit =
+        messages.iter().any(|message| message.contains(position) && message.contains(fragment));
     assert!(hit, "{yaml:?} gave {messages:#?}");
 }
 
@@ -95,13 +96,13 @@ fn broken_yaml_is_refused_with_its_place() {
 
 #[test]
 fn a_no_break_space_is_named_if_it_breaks_the_file() {
-    for (yaml, place) in [
+    for (yaml, position) in [
         ("http:\n  port:\u{a0}8080\n", "test.yaml:2:8"),
         ("http:\u{a0}\n  port: 8080\n", "test.yaml:1:6"),
         ("http:\n\u{a0}\u{a0}port: 8080\n", "test.yaml:2:1"),
     ] {
         let first = errors(load_from(Role::Dev, yaml, &[], &[])).remove(0);
-        assert!(first.starts_with(place) && first.contains("no-break space"), "{first}");
+        assert!(first.starts_with(position) && first.contains("no-break space"), "{first}");
     }
     assert!(load_from(Role::Dev, "database:\n  password: \"a\u{a0}b\"\n", &[], &[]).is_ok());
 }

@@ -234,7 +234,8 @@ fn a_flag_for_a_key_that_does_not_exist_is_an_error() {
 #[test]
 fn the_file_is_the_one_of_the_flag_or_else_the_one_of_the_variable() {
     let dir = tempfile::tempdir().unwrap();
-    let (first, second) = (dir.path().join("first.yaml"), dir.path().join("second.yaml"));
+    let first = dir.path().join("first.yaml");
+    let second = dir.path().join("second.yaml");
     std::fs::write(&first, "http: {port: 1}\n").unwrap();
     std::fs::write(&second, "\u{feff}http: {port: 2}\n").unwrap();
     let mut request = LoadRequest::new(Role::Dev);

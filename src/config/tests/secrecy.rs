@@ -42,7 +42,7 @@ fn a_secret_is_in_no_print_of_what_was_loaded() {
 
 #[test]
 fn a_secret_is_in_no_error() {
-    let wrong_places = [
+    let wrong_positions = [
         format!("database: {{password: [{SECRET}]}}"),
         format!("database: {{password: {{{SECRET}: 1}}}}"),
         format!("database: {{password: \"{SECRET}\\0\"}}"),
@@ -60,7 +60,7 @@ fn a_secret_is_in_no_error() {
         format!("database:\n  password: \"{SECRET}\\q\"\n"),
         format!("passwords: {SECRET}"),
     ];
-    for yaml in wrong_places {
+    for yaml in wrong_positions {
         let result = load_yaml(Role::Coordinator, &yaml);
         let debug = format!("{result:?}");
         let text = result.as_ref().err().map(ToString::to_string);

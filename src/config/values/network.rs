@@ -371,7 +371,8 @@ impl Value for Peer {
             }
         };
         let mut faults = Vec::new();
-        let (mut id, mut address) = (None, None);
+        let mut id = None;
+        let mut address = None;
         for (key, value) in entries {
             let below = format!(".{}", key.text);
             let under = |list: Vec<NodeFault>| {

@@ -67,12 +67,12 @@ impl CircuitPrograms {
             "prover" => self.prover = command(words)?,
             "environment" => self.environment = environment(words)?,
             "time_max" => {
-                let time = Some(Duration::from_text(&text)?).filter(|it| TIME.contains(it));
+                let time = Some(Duration::from_text(&text)?).filter(|time| TIME.contains(time));
                 self.time_max = time.ok_or("is out of range: allowed is 100ms to 1h")?;
             }
             "memory_bytes_max" => {
                 let size = Some(ByteSize::from_text(&text)?);
-                let size = size.filter(|it| MEMORY_BYTES.contains(&it.bytes()));
+                let size = size.filter(|size| MEMORY_BYTES.contains(&size.bytes()));
                 self.memory_bytes_max =
                     Some(size.ok_or("is out of range: allowed is 1MiB to 64TiB")?);
             }
@@ -118,7 +118,7 @@ fn environment(items: Vec<String>) -> Result<Vec<String>, Reason> {
             && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
     };
     match items.iter().position(|item| !has_name(item)) {
-        Some(place) => Err(format!("item {} is neither `NAME=value` nor `NAME`", place + 1)),
+        Some(position) => Err(format!("item {} is neither `NAME=value` nor `NAME`", position + 1)),
         None => Ok(items),
     }
 }
@@ -140,7 +140,8 @@ impl Value for CircuitPrograms {
         "the programs for a circuit, such as `digest=SHA256;witness=PATH`";
 
     fn from_text(text: &str) -> Result<Self, Reason> {
-        let (mut entry, mut seen) = (Self::blank(), Vec::new());
+        let mut entry = Self::blank();
+        let mut seen = Vec::new();
         for pair in text.split(';').filter(|pair| !pair.trim().is_empty()) {
             let (key, value) = pair.trim().split_once('=').ok_or_else(|| expected::<Self>(text))?;
             let decode = |word| percent_decode_str(word).decode_utf8_lossy().into_owned();
@@ -161,12 +162,15 @@ impl Value for CircuitPrograms {
             Content::Scalar { text, .. } => return Self::from_text(text).map_err(whole),
             Content::List(_) => return Err(whole("expected a mapping, found a list".to_owned())),
         };
-        let (mut entry, mut faults) = (Self::blank(), Vec::new());
+        let mut entry = Self::blank();
+        let mut faults = Vec::new();
         for (key, value) in entries {
             if !Self::KEYS.contains(&key.text.as_str()) {
                 let unknown = Some(key.text.clone());
                 faults.push(NodeFault { at: key.at, unknown, ..NodeFault::new(node, "") });
-            } else if let Err(reason) = words_of(value).and_then(|it| entry.set(&key.text, it)) {
+            } else if let Err(reason) =
+                words_of(value).and_then(|words| entry.set(&key.text, words))
+            {
                 faults.push(NodeFault::new(value, reason).under(&format!(".{}", key.text)));
             }
         }

@@ -4,7 +4,7 @@
 //! The page is trusted as much as any answer of a coordinator. Only names and addresses are read
 //! from it, and their number and length are limited. An invalid or empty page changes nothing.
 
-use super::Standing;
+use super::CoordinatorStatus;
 use hyper::http::uri::Authority;
 use serde::Deserialize;
 use std::sync::Arc;
@@ -29,7 +29,7 @@ pub(crate) struct Coordinator {
     /// Whether a request for `/health` is open.
     is_asked: AtomicBool,
     /// Locked during a probe of its standing. Holds when the last one began, and its result.
-    pub(super) standing: Mutex<Option<(Instant, Standing)>>,
+    pub(super) status: Mutex<Option<(Instant, CoordinatorStatus)>>,
 }
 
 /// An open request for a coordinator's `/health`. It counts as finished when this is dropped.
@@ -48,7 +48,7 @@ impl Coordinator {
             learned_as: None,
             is_healthy: AtomicBool::new(false),
             is_asked: AtomicBool::new(false),
-            standing: Mutex::new(None),
+            status: Mutex::new(None),
         }
     }
 
@@ -118,13 +118,14 @@ pub(super) fn after_page(
         let address = member.http_address.as_deref().filter(|address| is_usable_address(address));
         let authority: Option<Authority> = address.and_then(|address| address.parse().ok());
         // A member without an address on the page keeps its known address.
-        let is_it = |known: &&Arc<Coordinator>| {
+        let is_wanted = |known: &&Arc<Coordinator>| {
             known.learned_as.as_ref() == Some(&member.name)
                 && authority.as_ref().is_none_or(|authority| *authority == known.authority)
         };
-        let same = known.iter().find(is_it).cloned();
-        let learned =
-            || authority.clone().map(|it| Arc::new(Coordinator::learned(it, &member.name)));
+        let same = known.iter().find(is_wanted).cloned();
+        let learned = || {
+            authority.clone().map(|address| Arc::new(Coordinator::learned(address, &member.name)))
+        };
         let Some(coordinator) = same.or_else(learned) else { continue };
         if next.iter().all(|other| other.authority != coordinator.authority) {
             next.push(coordinator);

@@ -104,7 +104,7 @@ pub(super) type Reply = Response<Bytes>;
 
 /// Whether a coordinator takes requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Standing {
+pub(super) enum CoordinatorStatus {
     Leads,
     Follows,
     /// It starts or stops, knows no leader, belongs to another cluster, or does not answer.
@@ -196,7 +196,8 @@ impl Coordinators {
 
     /// Returns when a coordinator that works on a request no longer answers `/health` either.
     async fn silent(self: &Arc<Self>, coordinator: &Arc<Coordinator>) {
-        let (mut view, began) = (self.view.subscribe(), Instant::now());
+        let mut view = self.view.subscribe();
+        let began = Instant::now();
         let is_silent = |view: &View| view.is_silent(coordinator, began);
         loop {
             tokio::time::sleep(REPROBE_INTERVAL).await;
@@ -239,7 +240,7 @@ impl Coordinators {
 
     fn probe_all(self: &Arc<Self>, learns_members: bool) {
         let known: Vec<_> =
-            self.view.borrow().probes.iter().map(|answer| answer.of.clone()).collect();
+            self.view.borrow().probes.iter().map(|response| response.of.clone()).collect();
         for coordinator in known {
             let Some(question) = coordinator.question() else { continue };
             let this = Arc::clone(self);
@@ -257,7 +258,7 @@ impl Coordinators {
     }
 
     fn is_asking(&self) -> bool {
-        self.view.borrow().probes.iter().any(|answer| answer.of.is_asked())
+        self.view.borrow().probes.iter().any(|response| response.of.is_asked())
     }
 
     async fn ask(&self, coordinator: &Coordinator) -> Result<HealthReport, String> {
@@ -270,23 +271,23 @@ impl Coordinators {
     /// does not say whether the node is leaving, or has a reason that a retry would meet again.
     ///
     /// Callers that arrive during one probe share the next one.
-    pub(super) async fn standing(&self, of: &Coordinator) -> Standing {
+    pub(super) async fn status(&self, of: &Coordinator) -> CoordinatorStatus {
         let arrived = Instant::now();
-        let mut last = of.standing.lock().await;
-        if let Some((_, standing)) = last.filter(|(began, _)| *began > arrived) {
-            return standing;
+        let mut last = of.status.lock().await;
+        if let Some((_, status)) = last.filter(|(began, _)| *began > arrived) {
+            return status;
         }
         let began = Instant::now();
         let (report, ready) = tokio::join!(self.ask(of), self.page(of, "/readyz", PROBE_LIMIT));
         let is_ours =
             |report: &HealthReport| report.cluster() == self.view.borrow().cluster.as_deref();
-        let standing = match ready.and(report).ok().filter(is_ours).and_then(|report| report.raft) {
-            Some(raft) if raft.is_leader => Standing::Leads,
-            Some(_) => Standing::Follows,
-            None => Standing::NotReady,
+        let status = match ready.and(report).ok().filter(is_ours).and_then(|report| report.raft) {
+            Some(raft) if raft.is_leader => CoordinatorStatus::Leads,
+            Some(_) => CoordinatorStatus::Follows,
+            None => CoordinatorStatus::NotReady,
         };
-        *last = Some((began, standing));
-        standing
+        *last = Some((began, status));
+        status
     }
 
     /// Requests a page that a coordinator serves about itself or the cluster. Errors are texts for
@@ -324,8 +325,10 @@ impl Coordinators {
     /// to ask.
     async fn learn(&self) -> bool {
         let view = self.view.borrow().clone();
-        let mut sources: Vec<_> =
-            view.ours().filter_map(|answer| Some((&answer.of, answer.following()?))).collect();
+        let mut sources: Vec<_> = view
+            .ours()
+            .filter_map(|response| Some((&response.of, response.following()?)))
+            .collect();
         sources.sort_by_key(|(_, raft)| Reverse(raft.commit_index));
         let configured = sources.iter().filter(|(of, _)| of.is_configured());
         let answering: Vec<&str> =
@@ -333,7 +336,7 @@ impl Coordinators {
         for (source, _) in &sources {
             let page = self.page(source, "/api/v1/cluster", MEMBERS_LIMIT).await;
             let Some(page) = page.ok().and_then(|page| on_page(&page)) else { continue };
-            let known: Vec<_> = view.probes.iter().map(|answer| answer.of.clone()).collect();
+            let known: Vec<_> = view.probes.iter().map(|response| response.of.clone()).collect();
             let next = after_page(&known, &page, &answering);
             if tell_of_changes(&known, &next) {
                 self.view.send_modify(|view| view.replace_known(next));
@@ -443,7 +446,8 @@ impl Coordinators {
                 tokio::time::timeout(PROBE_LIMIT, self.view.subscribe().wait_for(View::is_settled))
                     .await;
         }
-        let mut turn: Vec<_> = self.view.borrow().ours().map(|answer| answer.of.clone()).collect();
+        let mut turn: Vec<_> =
+            self.view.borrow().ours().map(|response| response.of.clone()).collect();
         let first = self.next.fetch_add(1, Ordering::Relaxed) % turn.len().max(1);
         turn.rotate_left(first);
         let is_healthy =

@@ -70,7 +70,8 @@ impl HealthReport {
                 public.clone_into(problem);
             }
         }
-        let (mut findings, mut problems) = (BTreeSet::new(), BTreeSet::new());
+        let mut findings = BTreeSet::new();
+        let mut problems = BTreeSet::new();
         self.findings.retain(|finding| findings.insert(finding.to_string()));
         self.problems.retain(|problem| problems.insert(problem.clone()));
         self
@@ -146,8 +147,8 @@ impl View {
     pub(super) fn replace_known(&mut self, known: Vec<Arc<Coordinator>>) {
         let mut before = std::mem::take(&mut self.probes);
         let keep = |of: Arc<Coordinator>| {
-            let place = before.iter().position(|probe| Arc::ptr_eq(&probe.of, &of));
-            place.map_or_else(|| Probe::none(of), |place| before.swap_remove(place))
+            let position = before.iter().position(|probe| Arc::ptr_eq(&probe.of, &of));
+            position.map_or_else(|| Probe::none(of), |position| before.swap_remove(position))
         };
         self.probes = known.into_iter().map(keep).collect();
         self.judge();
@@ -228,8 +229,8 @@ impl View {
         for probe in self.probes.iter().filter(|probe| self.is_foreign(probe)) {
             let theirs =
                 probe.report.as_ref().ok().and_then(HealthReport::cluster).unwrap_or_default();
-            let (address, serves) =
-                (probe.of.address(), self.cluster.as_deref().unwrap_or("none yet"));
+            let address = probe.of.address();
+            let serves = self.cluster.as_deref().unwrap_or("none yet");
             let stranger = format!("{address} {theirs} {serves}");
             if !self.strangers.contains(&stranger) {
                 tracing::error!(

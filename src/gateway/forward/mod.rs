@@ -33,8 +33,8 @@ use tokio::task::JoinHandle;
 use tokio::time::Instant;
 use writes::{Attempt, attempt, write};
 use zkpnet_http::{
-    KEY_REQUIRED_HEADER, Limits, Party, Problem, ProblemCode, Received, RequestId, Share, Shares,
-    end_with_client, receive,
+    KEY_REQUIRED_HEADER, Limits, Problem, ProblemCode, QuotaOwner, Received, RequestId, Share,
+    Shares, end_with_client, receive,
 };
 use zkpnet_ledger::RETRY_KEY_PREFIX;
 
@@ -72,7 +72,7 @@ pub(super) async fn single_write(
     let mut outgoing = outgoing(&request, &state, Method::POST, &id)?;
     outgoing.headers.insert(CONNECTION, HeaderValue::from_static("close"));
     let mut received = receive(&request, payload, &limits).await?;
-    let _room = room(&state.writes, &outgoing)?;
+    let _capacity = capacity(&state.writes, &outgoing)?;
     outgoing.body = Bytes::from(received.take_bytes());
     let leader = state.coordinators.leader().await.ok_or_else(|| {
         let detail = "the cluster has no leader that can be reached; nothing was stored";
@@ -170,13 +170,14 @@ fn write_in_slot(
     mut received: Option<Received>,
     wait: Duration,
 ) -> Result<JoinHandle<Result<Reply, Problem>>, Problem> {
-    let room = room(slots, &outgoing)?;
-    outgoing.body = received.as_mut().map(|it| Bytes::from(it.take_bytes())).unwrap_or_default();
+    let capacity = capacity(slots, &outgoing)?;
+    outgoing.body =
+        received.as_mut().map(|body| Bytes::from(body.take_bytes())).unwrap_or_default();
     let coordinators = Arc::clone(&state.coordinators);
     let retries = RetryPolicy::new(state.failover_wait);
     let limit = state.request_timeout + state.failover_wait + wait;
     Ok(state.runtime.spawn(async move {
-        let _held = (room, received);
+        let _held = (capacity, received);
         write(&coordinators, outgoing, retries, limit).await
     }))
 }
@@ -206,7 +207,7 @@ pub(super) async fn computation(
 ) -> Result<HttpResponse, Problem> {
     let outgoing = outgoing(&request, &state, Method::POST, &id)?;
     let mut received = receive(&request, payload, &limits).await?;
-    received.await_turn(&limits, party_of(&outgoing)).await;
+    received.await_turn(&limits, quota_owner_of(&outgoing)).await;
     ask(&state, outgoing, received, state.request_timeout).await
 }
 
@@ -218,9 +219,9 @@ async fn ask(
 ) -> Result<HttpResponse, Problem> {
     // Questions that wait for tasks must not take the places of writes.
     let is_waiting = waits(&outgoing.target).is_some();
-    let room = room(if is_waiting { &state.waits } else { &state.writes }, &outgoing)?;
+    let capacity = capacity(if is_waiting { &state.waits } else { &state.writes }, &outgoing)?;
     outgoing.body = Bytes::from(received.take_bytes());
-    let reply = put_read(state, outgoing, attempt_limit, (room, Some(received))).await;
+    let reply = put_read(state, outgoing, attempt_limit, (capacity, Some(received))).await;
     answer(reply?)
 }
 
@@ -239,9 +240,9 @@ pub(super) async fn read_in_slot(
     state: &web::Data<GatewayState>,
     outgoing: Outgoing,
 ) -> Result<Reply, Problem> {
-    let waiting = waits(&outgoing.target).map(|_| room(&state.waits, &outgoing)).transpose()?;
-    let room = room(&state.reads, &outgoing)?;
-    put_read(state, outgoing, ATTEMPT_LIMIT, (room, waiting)).await
+    let waiting = waits(&outgoing.target).map(|_| capacity(&state.waits, &outgoing)).transpose()?;
+    let capacity = capacity(&state.reads, &outgoing)?;
+    put_read(state, outgoing, ATTEMPT_LIMIT, (capacity, waiting)).await
 }
 
 async fn put_read<H: Send + 'static>(
@@ -251,12 +252,13 @@ async fn put_read<H: Send + 'static>(
     held: H,
 ) -> Result<Reply, Problem> {
     let coordinators = Arc::clone(&state.coordinators);
-    let (retries, limit) =
-        (RetryPolicy::new(state.failover_wait), state.request_timeout + state.failover_wait);
+    let retries = RetryPolicy::new(state.failover_wait);
+    let limit = state.request_timeout + state.failover_wait;
     let wait = waits(&outgoing.target).map(|wait| wait.min(state.wait_max));
     let readiness = state.readiness.clone();
     let mut work = EndsWithClient(state.runtime.spawn(async move {
-        let (_held, mut outgoing) = (held, outgoing);
+        let _held = held;
+        let mut outgoing = outgoing;
         if let Some(wait) = wait {
             tokio::select! {
                 biased;
@@ -272,15 +274,15 @@ async fn put_read<H: Send + 'static>(
 }
 
 /// Takes a slot from the share of the request's credential.
-fn room(of: &Shares, outgoing: &Outgoing) -> Result<Share, Problem> {
+fn capacity(of: &Shares, outgoing: &Outgoing) -> Result<Share, Problem> {
     let full = |_| {
         Problem::new(ProblemCode::Overloaded, "too many requests are in hand; nothing was stored")
     };
-    of.take(party_of(outgoing)).map_err(full)
+    of.take(quota_owner_of(outgoing)).map_err(full)
 }
 
-fn party_of(outgoing: &Outgoing) -> Party {
-    Party::from_authorization(outgoing.headers.get(AUTHORIZATION).map(HeaderValue::as_bytes))
+fn quota_owner_of(outgoing: &Outgoing) -> QuotaOwner {
+    QuotaOwner::from_authorization(outgoing.headers.get(AUTHORIZATION).map(HeaderValue::as_bytes))
 }
 
 fn lost(error: &tokio::task::JoinError) -> Problem {
@@ -309,7 +311,7 @@ fn outgoing(
 pub(super) fn answer(reply: Reply) -> Result<HttpResponse, Problem> {
     let status = actix_web::http::StatusCode::from_u16(reply.status().as_u16())
         .map_err(|error| Problem::internal(error.to_string()))?;
-    let mut answer = HttpResponse::build(status);
+    let mut response = HttpResponse::build(status);
     let connection = named_by_connection(reply.headers());
     for (name, value) in reply.headers() {
         if !goes_outward(name, &connection) {
@@ -319,11 +321,11 @@ pub(super) fn answer(reply: Reply) -> Result<HttpResponse, Problem> {
         if let (Ok(name), Ok(value)) =
             (name, actix_web::http::header::HeaderValue::from_bytes(value.as_bytes()))
         {
-            answer.append_header((name, value));
+            response.append_header((name, value));
         }
     }
     if let Some(problem) = problem_in(&reply) {
-        answer.extensions_mut().insert(problem);
+        response.extensions_mut().insert(problem);
     }
-    Ok(answer.body(reply.into_body()))
+    Ok(response.body(reply.into_body()))
 }

@@ -89,7 +89,8 @@ pub(super) async fn read_waiting(
         attempt_limit: ATTEMPT_LIMIT,
         deadline: ends + limit,
     };
-    let (mut trouble, mut latest) = (retries.clone(), None);
+    let mut trouble = retries.clone();
+    let mut latest = None;
     loop {
         match round(coordinators, &question).await? {
             Round::Failed(Some(reply)) => return Ok(reply),

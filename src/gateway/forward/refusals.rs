@@ -1,7 +1,7 @@
 //! What a client is told when no coordinator answers its read.
 
-use super::retries::{Verdict, verdict};
-use crate::coordinators::{Coordinator, Coordinators, Reply, Standing};
+use super::retries::{ReplyClass, classify};
+use crate::coordinators::{Coordinator, CoordinatorStatus, Coordinators, Reply};
 use std::sync::Arc;
 use tokio::time::Instant;
 use zkpnet_http::{Problem, ProblemCode};
@@ -17,15 +17,15 @@ pub(super) struct Refusals {
 impl Refusals {
     /// Returns an answer if it is final, and else records it.
     pub(super) fn sift(&mut self, by: &Arc<Coordinator>, reply: Reply) -> Option<Reply> {
-        match verdict(&reply) {
-            Verdict::Final => return Some(reply),
+        match classify(&reply) {
+            ReplyClass::Final => return Some(reply),
             // A busy coordinator is healthy, but another one may have capacity.
-            Verdict::Busy | Verdict::Defect => self.worth_telling = Some(reply),
-            Verdict::Unavailable => {
+            ReplyClass::Busy | ReplyClass::Defect => self.worth_telling = Some(reply),
+            ReplyClass::Unavailable => {
                 by.mark_unhealthy();
                 self.unavailable.push((Arc::clone(by), reply));
             }
-            Verdict::Elsewhere | Verdict::Unknown => by.mark_unhealthy(),
+            ReplyClass::Elsewhere | ReplyClass::Unknown => by.mark_unhealthy(),
         }
         None
     }
@@ -36,7 +36,7 @@ impl Refusals {
             return self.worth_telling;
         }
         for (by, reply) in self.unavailable {
-            if coordinators.standing(&by).await != Standing::NotReady {
+            if coordinators.status(&by).await != CoordinatorStatus::NotReady {
                 return Some(reply);
             }
         }

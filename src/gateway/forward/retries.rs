@@ -12,7 +12,7 @@ use zkpnet_base::common::Pause;
 use zkpnet_http::{PROBLEM_CODE_HEADER, Problem, ProblemCode};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Verdict {
+pub(super) enum ReplyClass {
     /// Forward the answer to the client.
     Final,
     /// This coordinator cannot fulfil the request, but another one may. Nothing was stored.
@@ -34,25 +34,25 @@ struct Code<'a> {
     code: Option<&'a str>,
 }
 
-pub(super) fn verdict(reply: &Reply) -> Verdict {
+pub(super) fn classify(reply: &Reply) -> ReplyClass {
     match reply.status() {
         // The gateway had the whole request, so the delay was not the client's.
-        StatusCode::REQUEST_TIMEOUT => Verdict::Elsewhere,
-        StatusCode::TOO_MANY_REQUESTS => Verdict::Busy,
+        StatusCode::REQUEST_TIMEOUT => ReplyClass::Elsewhere,
+        StatusCode::TOO_MANY_REQUESTS => ReplyClass::Busy,
         StatusCode::SERVICE_UNAVAILABLE => match code(reply) {
-            Some("no_leader") => Verdict::Elsewhere,
-            Some("unavailable") => Verdict::Unavailable,
+            Some("no_leader") => ReplyClass::Elsewhere,
+            Some("unavailable") => ReplyClass::Unavailable,
             Some("overloaded" | "archive_behind" | "storage_low" | "archive_unavailable") => {
-                Verdict::Busy
+                ReplyClass::Busy
             }
             // The client shows the progress, and repeats the request itself.
-            Some("still_checking") => Verdict::Final,
+            Some("still_checking") => ReplyClass::Final,
             // Only the codes above guarantee that nothing was stored.
-            _ => Verdict::Unknown,
+            _ => ReplyClass::Unknown,
         },
-        StatusCode::BAD_GATEWAY | StatusCode::GATEWAY_TIMEOUT => Verdict::Unknown,
-        status if status.is_server_error() => Verdict::Defect,
-        _ => Verdict::Final,
+        StatusCode::BAD_GATEWAY | StatusCode::GATEWAY_TIMEOUT => ReplyClass::Unknown,
+        status if status.is_server_error() => ReplyClass::Defect,
+        _ => ReplyClass::Final,
     }
 }
 
@@ -125,30 +125,30 @@ mod tests {
     #[test]
     fn only_what_says_that_nothing_was_stored_is_believed_to_mean_it() {
         let cases = [
-            (202, "", Verdict::Final),
-            (409, r#"{"code":"task_finished"}"#, Verdict::Final),
-            (429, r#"{"code":"limit_reached"}"#, Verdict::Busy),
-            (500, r#"{"code":"internal"}"#, Verdict::Defect),
-            (502, "", Verdict::Unknown),
-            (503, r#"{"code":"no_leader"}"#, Verdict::Elsewhere),
-            (503, r#"{"code":"unavailable"}"#, Verdict::Unavailable),
-            (503, r#"{"code":"overloaded"}"#, Verdict::Busy),
-            (503, r#"{"code":"archive_behind"}"#, Verdict::Busy),
-            (503, r#"{"code":"storage_low"}"#, Verdict::Busy),
-            (503, r#"{"code":"archive_unavailable"}"#, Verdict::Busy),
-            (503, r#"{"code":"outcome_unknown"}"#, Verdict::Unknown),
-            (503, r#"{"code":"still_checking"}"#, Verdict::Final),
-            (503, r#"{"code":7}"#, Verdict::Unknown),
-            (503, "<html>", Verdict::Unknown),
+            (202, "", ReplyClass::Final),
+            (409, r#"{"code":"task_finished"}"#, ReplyClass::Final),
+            (429, r#"{"code":"limit_reached"}"#, ReplyClass::Busy),
+            (500, r#"{"code":"internal"}"#, ReplyClass::Defect),
+            (502, "", ReplyClass::Unknown),
+            (503, r#"{"code":"no_leader"}"#, ReplyClass::Elsewhere),
+            (503, r#"{"code":"unavailable"}"#, ReplyClass::Unavailable),
+            (503, r#"{"code":"overloaded"}"#, ReplyClass::Busy),
+            (503, r#"{"code":"archive_behind"}"#, ReplyClass::Busy),
+            (503, r#"{"code":"storage_low"}"#, ReplyClass::Busy),
+            (503, r#"{"code":"archive_unavailable"}"#, ReplyClass::Busy),
+            (503, r#"{"code":"outcome_unknown"}"#, ReplyClass::Unknown),
+            (503, r#"{"code":"still_checking"}"#, ReplyClass::Final),
+            (503, r#"{"code":7}"#, ReplyClass::Unknown),
+            (503, "<html>", ReplyClass::Unknown),
         ];
         for (status, body, expected) in cases {
             let mut reply = Reply::new(Bytes::from_static(body.as_bytes()));
             *reply.status_mut() = StatusCode::from_u16(status).unwrap_or_default();
-            assert_eq!(verdict(&reply), expected, "{status} {body}");
+            assert_eq!(classify(&reply), expected, "{status} {body}");
         }
         let mut page = Reply::new(Bytes::from_static(b"<html>"));
         *page.status_mut() = StatusCode::SERVICE_UNAVAILABLE;
         page.headers_mut().insert(PROBLEM_CODE_HEADER, HeaderValue::from_static("overloaded"));
-        assert_eq!(verdict(&page), Verdict::Busy);
+        assert_eq!(classify(&page), ReplyClass::Busy);
     }
 }

@@ -7,7 +7,7 @@
 use super::reads::ATTEMPT_LIMIT;
 use super::refusals::{Refusals, no_answer};
 use super::retries::RetryPolicy;
-use super::{EndsWithClient, answer, lost, outgoing, room};
+use super::{EndsWithClient, answer, capacity, lost, outgoing};
 use crate::GatewayState;
 use crate::coordinators::{Coordinators, Outgoing, Reply};
 use actix_web::body::BodyStream;
@@ -42,16 +42,16 @@ pub(crate) async fn stream(
     let is_head = request.method() == actix_web::http::Method::HEAD;
     let method = if is_head { Method::HEAD } else { Method::GET };
     let outgoing = outgoing(&request, &state, method, &id)?;
-    let held = [room(&state.waits, &outgoing)?, room(&state.reads, &outgoing)?];
-    let (coordinators, retries) =
-        (Arc::clone(&state.coordinators), RetryPolicy::new(state.failover_wait));
+    let held = [capacity(&state.waits, &outgoing)?, capacity(&state.reads, &outgoing)?];
+    let coordinators = Arc::clone(&state.coordinators);
+    let retries = RetryPolicy::new(state.failover_wait);
     let begin = async move { begin_stream(&coordinators, &outgoing, retries).await };
     let mut work = EndsWithClient(state.runtime.spawn(begin));
     match (&mut work.0).await.map_err(|error| lost(&error))?? {
         Begun::Stream(response) => {
             let (head, body) = response.into_parts();
             let passing = Passing { body, readiness: state.readiness.clone(), _held: held };
-            let body = BodyStream::new(futures_util::stream::unfold(passing, next_piece));
+            let body = BodyStream::new(futures_util::stream::unfold(passing, next_chunk));
             let answer = answer(Reply::from_parts(head, Bytes::new()))?;
             Ok(answer.set_body(body).map_into_boxed_body())
         }
@@ -94,14 +94,14 @@ async fn begin_stream(
     }
 }
 
-async fn next_piece(mut passing: Passing) -> Option<(io::Result<Bytes>, Passing)> {
+async fn next_chunk(mut passing: Passing) -> Option<(io::Result<Bytes>, Passing)> {
     loop {
         let frame = tokio::select! {
             frame = tokio::time::timeout(SILENCE_MAX, passing.body.frame()) => frame.ok()??.ok()?,
             () = passing.readiness.until_draining() => return None,
         };
-        if let Ok(piece) = frame.into_data() {
-            return Some((Ok(piece), passing));
+        if let Ok(chunk) = frame.into_data() {
+            return Some((Ok(chunk), passing));
         }
     }
 }

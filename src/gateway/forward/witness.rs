@@ -3,8 +3,8 @@
 //! The gateway keeps no copy, so it cannot repeat the request. It therefore makes sure of the
 //! leader first. After a failure, the client gets an error that lets it try again.
 
-use super::retries::{RetryPolicy, Verdict, verdict};
-use super::{party_of, room};
+use super::retries::{ReplyClass, RetryPolicy, classify};
+use super::{capacity, quota_owner_of};
 use crate::coordinators::{Coordinator, Outgoing, Reply};
 use crate::{GatewayState, view};
 use actix_web::{HttpRequest, web};
@@ -15,7 +15,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 use zkpnet_base::client::{BodySource, ExchangeError};
 use zkpnet_http::{
-    Limits, PROVE_PATH, Party, Precedence, Problem, ProblemCode, next_chunk, streamed_bytes,
+    Limits, PROVE_PATH, Precedence, Problem, ProblemCode, QuotaOwner, next_chunk, streamed_bytes,
 };
 
 /// The size of the request's body, if that is a witness that is too large to be read at once.
@@ -29,17 +29,17 @@ struct Passing {
     bytes_left: u64,
     silence_max: Duration,
     precedence: Precedence,
-    party: Party,
+    quota_owner: QuotaOwner,
 }
 
 impl BodySource for Passing {
     type Error = Problem;
 
-    async fn next_piece(&mut self) -> Result<Bytes, Problem> {
-        self.precedence.pace(self.party, u64::MAX).await;
-        let piece = next_chunk(&mut self.payload, Instant::now() + self.silence_max).await?;
-        self.bytes_left = self.bytes_left.saturating_sub(piece.len() as u64);
-        Ok(piece)
+    async fn next_chunk(&mut self) -> Result<Bytes, Problem> {
+        self.precedence.pace(self.quota_owner, u64::MAX).await;
+        let chunk = next_chunk(&mut self.payload, Instant::now() + self.silence_max).await?;
+        self.bytes_left = self.bytes_left.saturating_sub(chunk.len() as u64);
+        Ok(chunk)
     }
 }
 
@@ -51,14 +51,15 @@ pub(super) async fn forward(
     bytes: u64,
     limits: &Limits,
 ) -> Result<Reply, Problem> {
-    let _room = room(&state.writes, outgoing)?;
-    let (coordinators, leader) = (&state.coordinators, leader(state).await?);
+    let _capacity = capacity(&state.writes, outgoing)?;
+    let coordinators = &state.coordinators;
+    let leader = leader(state).await?;
     let mut body = Passing {
         payload,
         bytes_left: bytes,
         silence_max: state.request_timeout,
         precedence: limits.precedence.clone(),
-        party: party_of(outgoing),
+        quota_owner: quota_owner_of(outgoing),
     };
     let result = tokio::select! {
         result = coordinators.upload(&leader, outgoing, bytes, &mut body) => result?,
@@ -70,8 +71,8 @@ pub(super) async fn forward(
         Ok(reply) if reply.status() == StatusCode::REQUEST_TIMEOUT => return Ok(reply),
         Ok(reply) => {
             if matches!(
-                verdict(&reply),
-                Verdict::Elsewhere | Verdict::Unavailable | Verdict::Unknown
+                classify(&reply),
+                ReplyClass::Elsewhere | ReplyClass::Unavailable | ReplyClass::Unknown
             ) {
                 coordinators.not_the_leader(&leader);
             }

@@ -9,8 +9,8 @@
 //! A leader that takes requests and refuses this one has the last word. Its response goes to the
 //! client at once, because a retry would meet the same reason and add to its load.
 
-use super::retries::{RetryPolicy, Verdict, verdict};
-use crate::coordinators::{Coordinator, Coordinators, Outgoing, Reply, Standing};
+use super::retries::{ReplyClass, RetryPolicy, classify};
+use crate::coordinators::{Coordinator, CoordinatorStatus, Coordinators, Outgoing, Reply};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -41,7 +41,8 @@ pub(super) async fn write(
     let deadline = Instant::now() + limit;
     let mut may_be_done = None;
     loop {
-        let (leader, mut reason) = (coordinators.leader().await, None);
+        let leader = coordinators.leader().await;
+        let mut reason = None;
         if let Some(leader) = &leader {
             match attempt(coordinators, leader, &outgoing, deadline).await {
                 Attempt::Answered(reply) => return Ok(reply),
@@ -97,15 +98,17 @@ pub(super) async fn attempt(
             Err(ExchangeError::unknown("a new leader exists")),
     };
     match result {
-        Ok(reply) => match verdict(&reply) {
-            Verdict::Final | Verdict::Defect => Attempt::Answered(reply),
-            Verdict::Elsewhere => Attempt::NotDone(None),
-            Verdict::Unavailable => match coordinators.standing(leader).await {
-                Standing::Leads => Attempt::Refused(reply),
-                Standing::Follows | Standing::NotReady => Attempt::NotDone(Some(reply)),
+        Ok(reply) => match classify(&reply) {
+            ReplyClass::Final | ReplyClass::Defect => Attempt::Answered(reply),
+            ReplyClass::Elsewhere => Attempt::NotDone(None),
+            ReplyClass::Unavailable => match coordinators.status(leader).await {
+                CoordinatorStatus::Leads => Attempt::Refused(reply),
+                CoordinatorStatus::Follows | CoordinatorStatus::NotReady => {
+                    Attempt::NotDone(Some(reply))
+                }
             },
-            Verdict::Busy => Attempt::Refused(reply),
-            Verdict::Unknown => Attempt::MayBeDone(Some(reply)),
+            ReplyClass::Busy => Attempt::Refused(reply),
+            ReplyClass::Unknown => Attempt::MayBeDone(Some(reply)),
         },
         Err(ExchangeError::NotSent(..)) => Attempt::NotDone(None),
         Err(_) => Attempt::MayBeDone(None),

@@ -13,7 +13,7 @@ use actix_web::http::header::{CACHE_CONTROL, CONTENT_DISPOSITION};
 use actix_web::{HttpRequest, HttpResponse, web};
 use bytes::Bytes;
 use std::io;
-use zkpnet_backup::{BackupPieces, BackupRefusal, KeysIncluded, OnLoss};
+use zkpnet_backup::{BackupChunks, BackupRefusal, KeysIncluded, OnLoss};
 use zkpnet_raft::{ImageError, ReadError};
 
 /// Take a backup
@@ -54,8 +54,8 @@ pub(crate) async fn take(
         Some(true) => OnLoss::Accept,
         _ => OnLoss::Fail,
     };
-    let pieces = state.backups.begin(keys, on_loss).await?;
-    let stream = futures_util::stream::unfold((pieces, state.readiness.clone()), next_piece);
+    let chunks = state.backups.begin(keys, on_loss).await?;
+    let stream = futures_util::stream::unfold((chunks, state.readiness.clone()), next_chunk);
     Ok(HttpResponse::Ok()
         .content_type("application/octet-stream")
         .insert_header((CACHE_CONTROL, "no-store"))
@@ -63,19 +63,19 @@ pub(crate) async fn take(
         .streaming(stream))
 }
 
-type Source = (BackupPieces, Readiness);
+type Source = (BackupChunks, Readiness);
 
 /// Returns the next piece. Aborts the stream when the node shuts down, because a slow client must
 /// not delay the shutdown.
-async fn next_piece((mut pieces, readiness): Source) -> Option<(io::Result<Bytes>, Source)> {
-    let piece = tokio::select! {
-        piece = pieces.next() => piece?,
+async fn next_chunk((mut chunks, readiness): Source) -> Option<(io::Result<Bytes>, Source)> {
+    let chunk = tokio::select! {
+        chunk = chunks.next() => chunk?,
         () = readiness.until_draining() => {
-            pieces.give_up();
+            chunks.give_up();
             Err(io::Error::other("the node is shutting down"))
         }
     };
-    Some((piece.map(Bytes::from), (pieces, readiness)))
+    Some((chunk.map(Bytes::from), (chunks, readiness)))
 }
 
 impl From<BackupRefusal> for Problem {

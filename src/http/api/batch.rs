@@ -115,32 +115,36 @@ pub(super) struct BatchResponse {
 )]
 pub(crate) async fn submit(call: Call, payload: Payload) -> ApiResult {
     let idempotency_key = idempotency_key(call.request.headers())?;
-    let (mut orders, _room) = read_body(&call.request, payload, &call.limits, decode_batch).await?;
+    let (mut orders, _capacity) =
+        read_body(&call.request, payload, &call.limits, decode_batch).await?;
     orders.iter_mut().for_each(|order| order.options.submitted_by = Some(call.caller_id()));
-    if let Some(place) = orders
-        .iter()
-        .position(|it| it.idempotency_key.is_some() && it.idempotency_key == idempotency_key)
-    {
-        return Err(at(place, Problem::field("idempotency_key", "is also the key of the batch")));
+    if let Some(position) = orders.iter().position(|order| {
+        order.idempotency_key.is_some() && order.idempotency_key == idempotency_key
+    }) {
+        return Err(at(
+            position,
+            Problem::field("idempotency_key", "is also the key of the batch"),
+        ));
     }
     let batch = Batch { requests: orders, idempotency_key };
-    let new = call.intake().earlier_of(&batch).await.iter().filter(|it| it.is_none()).count();
+    let new =
+        call.intake().earlier_of(&batch).await.iter().filter(|earlier| earlier.is_none()).count();
     count_submissions(&call.request, &call.state, &call.caller, new as u64)?;
     let submitted = call.intake().submit(&batch, span_of(&call.request)).await;
     let receipt = submitted.map_err(|refusal| match refusal {
         BatchRefusal::Whole(error) => error.into(),
         BatchRefusal::Requests(all) => together(
             all.into_iter()
-                .map(|(place, error)| {
+                .map(|(position, error)| {
                     let mut problem = Problem::from(error);
                     if problem.code == ProblemCode::IdempotencyConflict {
-                        let has_key = batch.requests[place].idempotency_key.is_some();
+                        let has_key = batch.requests[position].idempotency_key.is_some();
                         if !has_key {
                             return problem;
                         }
                         problem.field = Some("idempotency_key".to_owned());
                     }
-                    at(place, problem)
+                    at(position, problem)
                 })
                 .collect(),
         ),
@@ -180,14 +184,16 @@ fn decode_batch(body: &[u8]) -> Result<Vec<ProofRequest>, Problem> {
         let reason = format!("must have 1 to {} elements, got {}", Policy::BATCH_MAX, tasks.len());
         return Err(Problem::field("tasks", reason));
     }
-    let (mut orders, mut wrong, mut keys) = (Vec::new(), Vec::new(), BTreeSet::new());
-    for (place, json) in tasks.into_iter().enumerate() {
+    let mut orders = Vec::new();
+    let mut wrong = Vec::new();
+    let mut keys = BTreeSet::new();
+    for (position, json) in tasks.into_iter().enumerate() {
         match decode_order(json) {
             Ok(order) if order.idempotency_key.clone().is_some_and(|key| !keys.insert(key)) => {
-                wrong.push(at(place, Problem::field("idempotency_key", "occurs twice")));
+                wrong.push(at(position, Problem::field("idempotency_key", "occurs twice")));
             }
             Ok(order) => orders.push(order),
-            Err(problem) => wrong.push(at(place, problem)),
+            Err(problem) => wrong.push(at(position, problem)),
         }
     }
     if !wrong.is_empty() {
@@ -204,11 +210,12 @@ fn decode_batch(body: &[u8]) -> Result<Vec<ProofRequest>, Problem> {
 fn decode_order(mut json: Json) -> Result<ProofRequest, Problem> {
     const KEY: &str = "idempotency_key";
     let key = match &mut json {
-        Json::Object(fields) => fields.remove(KEY).filter(|it| !matches!(it, Json::Null)),
+        Json::Object(fields) => fields.remove(KEY).filter(|value| !matches!(value, Json::Null)),
         _ => None,
     };
     let decode = |json| {
-        IdempotencyKey::new(&text(KEY, json)?).map_err(|it| FieldError::new(KEY, it.to_string()))
+        IdempotencyKey::new(&text(KEY, json)?)
+            .map_err(|error| FieldError::new(KEY, error.to_string()))
     };
     let idempotency_key = key.map(decode).transpose()?;
     let (input, options) = decode_submission(json)?;
@@ -238,20 +245,20 @@ fn decode_submission(json: Json) -> Result<(RequestInput, TaskOptions), Problem>
 /// The first problem, with a list of all that name a wrong task.
 fn together(mut all: Vec<Problem>) -> Problem {
     let Some(first) = all.first().cloned() else { return Problem::internal("no task is wrong") };
-    all.retain(|it| it.field.as_ref().is_some_and(|field| field.starts_with("tasks[")));
+    all.retain(|error| error.field.as_ref().is_some_and(|field| field.starts_with("tasks[")));
     Problem { errors: Some(Arc::new(all)), ..first }
 }
 
 /// Adds to a refusal which submission of the batch is wrong.
-fn at(place: usize, problem: Problem) -> Problem {
+fn at(position: usize, problem: Problem) -> Problem {
     let status = problem.status();
     if !status.is_client_error() || status == StatusCode::TOO_MANY_REQUESTS {
         return problem;
     }
     let named = problem.field.as_deref();
     let field = match named.filter(|field| *field != "body") {
-        Some(inner) => format!("tasks[{place}].{inner}"),
-        None => format!("tasks[{place}]"),
+        Some(inner) => format!("tasks[{position}].{inner}"),
+        None => format!("tasks[{position}]"),
     };
     // Most details begin with the name of the field.
     let reason = named.and_then(|named| problem.detail.strip_prefix(named)?.strip_prefix(": "));

@@ -15,7 +15,7 @@ use zkpnet_actors::coordinator::circuits::{
     Checking, PreparationView, UserCircuitView, is_visible, owner_of,
 };
 use zkpnet_actors::coordinator::tasks::{CircuitView, TaskError};
-use zkpnet_actors::runtime::{Cache, Party};
+use zkpnet_actors::runtime::{Cache, QuotaOwner};
 use zkpnet_api::{CircuitDocument, CircuitListResponse, InputDocument, KeyFormat};
 use zkpnet_builtin::built_in::BuiltIn;
 use zkpnet_circom::{Bn254Parts, Curve, Signal};
@@ -34,7 +34,8 @@ pub(super) fn describe_user_circuit(
     state: &AppState,
 ) -> CircuitDocument {
     let key = view.key.clone();
-    let (circuits, id) = (&state.circuits, &view.circuit.id);
+    let circuits = &state.circuits;
+    let id = &view.circuit.id;
     let has_witness_program = circuits.has_witness_program(&view.circuit);
     let checking = circuits.checking(&view.circuit, key.as_ref());
     // The view may be that of a former key.
@@ -60,37 +61,36 @@ pub(super) fn describe_user_circuit(
         own.preparation = Some(state.to_owned());
         (own.preparation_progress, own.preparation_error) = (percent, failure);
     }
-    with_standing(own, key.as_ref(), state)
+    with_role(own, key.as_ref(), state)
 }
 
 fn describe_catalog_circuit(view: CircuitView, state: &AppState) -> CircuitDocument {
     let key = view.registered.clone();
-    with_standing(catalog_document(view), key.as_ref(), state)
+    with_role(catalog_document(view), key.as_ref(), state)
 }
 
-fn with_standing(
+fn with_role(
     mut document: CircuitDocument,
     key: Option<&Circuit>,
     state: &AppState,
 ) -> CircuitDocument {
-    let standing =
-        state.tasks.key_standing(key, document.preparation.as_deref() == Some("included"));
-    document
-        .warnings
-        .extend(standing.remark.as_ref().map(|it| format!("the origin is not `ceremony`: {it}")));
-    if standing.needs_check {
+    let status = state.tasks.key_status(key, document.preparation.as_deref() == Some("included"));
+    document.warnings.extend(
+        status.remark.as_ref().map(|remark| format!("the origin is not `ceremony`: {remark}")),
+    );
+    if status.needs_check {
         let warning = "the key was added under an earlier release, whose check had gaps: run \
                            `zkpnet circuit check NAME --ptau FILE`";
         document.warnings.push(warning.to_owned());
         document.key_problem = Some("unchecked".to_owned());
     }
-    if standing.is_refused {
+    if status.is_refused {
         let warning = "tasks are refused until the key has the origin that keys.require demands";
         let advice = "; the origin `ceremony` needs the .zkey, .r1cs and .ptau, and `zkpnet \
                           circuit check NAME --ptau FILE` checks the present key";
         document
             .warnings
-            .push([warning, if standing.remark.is_none() { advice } else { "" }].concat());
+            .push([warning, if status.remark.is_none() { advice } else { "" }].concat());
         document.key_problem = key.map(|_| "refused".to_owned());
     }
     document
@@ -172,7 +172,8 @@ async fn read_page(
     first: Option<&str>,
     bytes_max: usize,
 ) -> Result<(Vec<CircuitDocument>, Option<String>), Problem> {
-    let built_in: Vec<_> = BuiltIn::ALL.iter().flat_map(|it| CircuitId::users(it.name())).collect();
+    let built_in: Vec<_> =
+        BuiltIn::ALL.iter().flat_map(|circuit| CircuitId::users(circuit.name())).collect();
     let is_listed = |id: &&CircuitId| {
         is_visible(caller.tenant, id) && !built_in.contains(id) && Some(id.name()) >= first
     };
@@ -186,7 +187,7 @@ async fn read_page(
         catalog = state.tasks.circuits().await?;
         ids.splice(0..0, built_in);
     }
-    let catalog = catalog.into_iter().map(|it| describe_catalog_circuit(it, state));
+    let catalog = catalog.into_iter().map(|spec| describe_catalog_circuit(spec, state));
     let others = ids.iter().filter_map(|id| {
         let users = &state.circuits;
         let view = users.find(id)?;
@@ -194,7 +195,8 @@ async fn read_page(
         Some(describe_user_circuit(view, preparation, state))
     });
     let mut page = Page::new(bytes_max);
-    let next = page.fill(catalog.chain(others).map(|it| (it.circuit.clone(), it)));
+    let next =
+        page.fill(catalog.chain(others).map(|document| (document.circuit.clone(), document)));
     Ok((page.items, next))
 }
 
@@ -312,7 +314,7 @@ pub(crate) async fn verifying_key(call: Call, path: Path<String>) -> ApiResult {
             request_id: call.id.0,
         })
     };
-    let response = offload(&call.limits, Party::Tenant(call.caller.tenant), show).await??;
+    let response = offload(&call.limits, QuotaOwner::Tenant(call.caller.tenant), show).await??;
     Ok(HttpResponse::Ok().json(response))
 }
 
@@ -349,7 +351,7 @@ pub(super) fn names_of_key(state: &AppState, key: &Circuit) -> Vec<String> {
     }
     match circuit_of_key(state, key) {
         Some(view) => view.description.public_names(),
-        None => (0..key.public_inputs).map(|place| format!("input_{place}")).collect(),
+        None => (0..key.public_inputs).map(|position| format!("input_{position}")).collect(),
     }
 }
 
@@ -381,8 +383,10 @@ fn find(circuits: Vec<CircuitView>, name: &str) -> Option<CircuitView> {
             return Some(circuit);
         }
         let CircuitView { id, spec, registered, former } = circuit;
-        let registered =
-            registered.into_iter().chain(former).find(|it| it.verifying_key.to_string() == name)?;
+        let registered = registered
+            .into_iter()
+            .chain(former)
+            .find(|key| key.verifying_key.to_string() == name)?;
         Some(CircuitView { id, spec, registered: Some(registered), former: Vec::new() })
     })
 }
@@ -405,7 +409,9 @@ pub(crate) fn user_circuit_document(view: UserCircuitView) -> CircuitDocument {
     warnings.extend(bn254_parts.iter().map(|part| part.to_string()));
     let built_in = BuiltIn::find_tagged(circuit.id.as_str());
     let (circuit_type, about) = built_in
-        .map_or(("circom", "A circuit that a user added"), |it| (it.name(), it.description()));
+        .map_or(("circom", "A circuit that a user added"), |built_in| {
+            (built_in.name(), built_in.description())
+        });
     let inputs = description.schema.as_ref().map(|schema| {
         let input = |signal: &Signal| InputDocument {
             name: signal.name.clone(),
@@ -427,7 +433,7 @@ pub(crate) fn user_circuit_document(view: UserCircuitView) -> CircuitDocument {
         description: about.to_owned(),
         constraints: Some(description.constraints),
         inputs,
-        files: files.into_iter().filter(|it| it.1).map(|(kind, _)| kind.to_owned()).collect(),
+        files: files.into_iter().filter(|file| file.1).map(|(kind, _)| kind.to_owned()).collect(),
         bn254_parts: bn254_parts.names(),
         warnings,
         public_inputs: description.public_names(),

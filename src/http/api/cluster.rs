@@ -13,18 +13,18 @@ use actix_web::{HttpRequest, HttpResponse, web};
 use zkpnet_actors::coordinator::cluster_service::{
     ChangeCluster, ClusterError, ClusterView, MemberView, StateComparison,
 };
-use zkpnet_actors::coordinator::files::Census;
+use zkpnet_actors::coordinator::files::ReplicaReport;
 use zkpnet_api::{ChangeRequest, ChangeResponse, ClusterResponse, FileCounts, MemberDocument};
 use zkpnet_ledger::UnixMillis;
 use zkpnet_raft::{AdminError, MemberRole};
 
-fn file_counts(member: u64, census: Option<&Census>) -> FileCounts {
-    let mut members = census.into_iter().flat_map(|census| &census.members);
-    let found = members.find(|it| it.node.0 == member && it.error.is_none());
+fn file_counts(member: u64, replica_report: Option<&ReplicaReport>) -> FileCounts {
+    let mut members = replica_report.into_iter().flat_map(|replica_report| &replica_report.members);
+    let found = members.find(|files| files.node.0 == member && files.error.is_none());
     FileCounts {
         counted: found.is_some(),
-        missing: found.map_or(0, |it| it.missing.len()),
-        damaged: found.map_or(0, |it| it.damaged.len()),
+        missing: found.map_or(0, |files| files.missing.len()),
+        damaged: found.map_or(0, |files| files.damaged.len()),
     }
 }
 
@@ -34,7 +34,7 @@ fn member_document(view: MemberView) -> MemberDocument {
     MemberDocument {
         id: view.node.0,
         name: view.name,
-        kind: match view.standing {
+        kind: match view.role {
             MemberRole::Voter => "voter".to_owned(),
             MemberRole::Learner => "learner".to_owned(),
         },
@@ -118,14 +118,17 @@ pub(crate) async fn get(
         response.keys = state.tasks.key_findings(is_from_operator(&state, &request).await);
     }
     if counts_files && response.leader.is_some() {
-        let census = state.cluster.files().await;
+        let replica_report = state.cluster.files().await;
         for member in &mut response.members {
-            member.files = Some(file_counts(member.id, census.as_ref().ok()));
+            member.files = Some(file_counts(member.id, replica_report.as_ref().ok()));
         }
-        let bucket = census.ok().and_then(|it| it.bucket).filter(|it| it.unused.is_none());
-        response.bucket = bucket.map(|it| FileCounts {
-            counted: it.error.is_none(),
-            missing: it.missing.len(),
+        let bucket = replica_report
+            .ok()
+            .and_then(|replica_report| replica_report.bucket)
+            .filter(|bucket| bucket.unused.is_none());
+        response.bucket = bucket.map(|bucket| FileCounts {
+            counted: bucket.error.is_none(),
+            missing: bucket.missing.len(),
             damaged: 0,
         });
     }
@@ -264,7 +267,8 @@ fn decode(action: Action, body: Json) -> Result<ClusterRequest, FieldError> {
         }
         Ok(value)
     };
-    let (member, address) = (required("member", member), required("address", address));
+    let member = required("member", member);
+    let address = required("address", address);
     let change = match action {
         Action::TransferLeader => ChangeCluster::TransferLeader { to },
         Action::Add => ChangeCluster::Add { member: member?, address: address?, aim },

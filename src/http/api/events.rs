@@ -27,7 +27,7 @@ use serde::Serialize;
 use std::collections::BTreeMap;
 use std::io;
 use std::time::{Duration, Instant};
-use zkpnet_actors::coordinator::tasks::{Changes, News, TaskChange};
+use zkpnet_actors::coordinator::tasks::{AttemptUpdate, Changes, TaskChange};
 use zkpnet_api::{EventDocument, StatusName};
 use zkpnet_ledger::{ChangeId, LogIndex, TaskFilter, TaskStatus};
 
@@ -162,8 +162,8 @@ fn last_event_id(request: &HttpRequest, cluster: &str) -> Result<Option<ChangeId
 }
 
 fn parse_id(text: &str) -> Option<(&str, ChangeId)> {
-    let (cluster, place) = text.split_once('-')?;
-    let (index, sequence) = place.split_once('-')?;
+    let (cluster, position) = text.split_once('-')?;
+    let (index, sequence) = position.split_once('-')?;
     let number = |text: &str| -> Option<u64> {
         // `parse` also accepts a plus sign.
         text.bytes().all(|byte| byte.is_ascii_digit()).then(|| text.parse().ok()).flatten()
@@ -181,7 +181,7 @@ fn respond(request: &HttpRequest, mut stream: Stream) -> HttpResponse {
     if request.method() == Method::HEAD {
         return response.finish();
     }
-    response.streaming(futures_util::stream::unfold(stream, next_piece))
+    response.streaming(futures_util::stream::unfold(stream, next_chunk))
 }
 
 /// An open stream.
@@ -202,7 +202,9 @@ struct Stream {
 
 impl Stream {
     fn new(changes: Changes, call: &Call, cluster: String) -> Self {
-        let (now, text, filter) = (Instant::now(), String::new(), TaskFilter::default());
+        let now = Instant::now();
+        let text = String::new();
+        let filter = TaskFilter::default();
         Self {
             changes,
             filter,
@@ -246,7 +248,7 @@ impl Stream {
     /// Adds what is new to the text. Returns false at the end of the stream.
     fn read(&mut self) -> bool {
         match self.changes.read() {
-            News::Changed(changes) => {
+            AttemptUpdate::Changed(changes) => {
                 let mut skipped = None;
                 for change in &changes {
                     skipped = (!self.show(change)).then_some(change.id);
@@ -256,12 +258,12 @@ impl Stream {
                     self.text.push_str(&format!("id: {}\n\n", id_text(&self.cluster, id)));
                 }
             }
-            News::Missed(now) => {
+            AttemptUpdate::Missed(now) => {
                 let detail = "the changes after your last event are no longer known: read the \
                               list of tasks, then go on from this id";
                 self.add(now, "reset", &serde_json::json!({ "detail": detail }));
             }
-            News::Over => return false,
+            AttemptUpdate::Over => return false,
         }
         true
     }
@@ -302,7 +304,7 @@ impl Stream {
 }
 
 /// Waits for the next piece. The server asks for it when the client has taken the one before.
-async fn next_piece(mut stream: Stream) -> Option<(io::Result<Bytes>, Stream)> {
+async fn next_chunk(mut stream: Stream) -> Option<(io::Result<Bytes>, Stream)> {
     loop {
         if stream.text.is_empty() {
             stream.sight.until_tick(&stream.state, None).await;
@@ -318,8 +320,8 @@ async fn next_piece(mut stream: Stream) -> Option<(io::Result<Bytes>, Stream)> {
         }
         if !stream.text.is_empty() {
             stream.sent_at = Instant::now();
-            let piece = Bytes::from(std::mem::take(&mut stream.text));
-            return Some((Ok(piece), stream));
+            let chunk = Bytes::from(std::mem::take(&mut stream.text));
+            return Some((Ok(chunk), stream));
         }
         tokio::select! {
             () = stream.changes.woken() => {}

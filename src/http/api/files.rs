@@ -40,20 +40,20 @@ fn bucket_document(BucketFiles { url, unused, error, missing }: BucketFiles) -> 
         (status = 503, description = "There is no leader, or try again")
     )
 )]
-pub(crate) async fn census(
+pub(crate) async fn replica_report(
     request: HttpRequest,
     id: RequestId,
     state: web::Data<AppState>,
 ) -> Result<HttpResponse, Problem> {
     Query::of(&request, &[])?;
-    let census = state.cluster.files().await?;
+    let replica_report = state.cluster.files().await?;
     Ok(HttpResponse::Ok().json(FilesResponse {
         success: true,
-        required: census.required,
-        nowhere: FileList::new(&census.nowhere(), LISTED_MAX),
-        lost: FileList::new(&census.lost, LISTED_MAX),
-        members: census.members.into_iter().map(member_files_document).collect(),
-        bucket: census.bucket.map(bucket_document),
+        required: replica_report.required,
+        nowhere: FileList::new(&replica_report.nowhere(), LISTED_MAX),
+        lost: FileList::new(&replica_report.lost, LISTED_MAX),
+        members: replica_report.members.into_iter().map(member_files_document).collect(),
+        bucket: replica_report.bucket.map(bucket_document),
         request_id: id.0,
     }))
 }

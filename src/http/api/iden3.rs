@@ -102,7 +102,8 @@ pub(crate) async fn generate(call: Call, payload: Payload) -> ApiResult {
     let wait = requested.unwrap_or_else(|| Wait::new(Duration::MAX, &call.limits));
     let idempotency_key = idempotency_key(call.request.headers())?;
     let decode = move |body: &[u8]| decode_generation(&call.caller, body);
-    let ((circuit, inputs), room) = read_body(&call.request, payload, &call.limits, decode).await?;
+    let ((circuit, inputs), capacity) =
+        read_body(&call.request, payload, &call.limits, decode).await?;
     call.intake().require(&circuit, idempotency_key.as_ref()).await.map_err(unknown_is_400)?;
     let order = prove::order(&circuit, (inputs, TaskOptions::default()), idempotency_key.clone());
     let arrived = Instant::now();
@@ -113,7 +114,7 @@ pub(crate) async fn generate(call: Call, payload: Payload) -> ApiResult {
     };
     let receipt = receipt.map_err(unknown_is_400)?.for_key(idempotency_key.as_ref());
     let accepted = receipt.accepted;
-    drop(room);
+    drop(capacity);
     // A caller that leaves has no task id, and can come back only with its idempotency key.
     let awaited = (requested.is_none() && idempotency_key.is_none())
         .then(|| call.state.tasks.awaited((call.caller.tenant, accepted.task), &circuit, arrived));
@@ -213,7 +214,8 @@ pub(crate) async fn verify(call: Call, payload: Payload) -> ApiResult {
         let VerifyRequest { circuit_name, zkp } = VerifyRequest::from_body(body)?;
         Ok((decode_circuit(&call.caller, &circuit_name)?, decode_claim(zkp)))
     };
-    let ((circuit, claim), _room) = read_body(&call.request, payload, &call.limits, decode).await?;
+    let ((circuit, claim), _capacity) =
+        read_body(&call.request, payload, &call.limits, decode).await?;
     let tenant = call.caller.tenant;
     let find = async || Ok(call.state.tasks.circuit_with_key(tenant, circuit.name())?);
     let key = call.state.read_current(find).await.map_err(unknown_is_400)?;

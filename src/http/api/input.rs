@@ -98,7 +98,7 @@ pub(crate) async fn prove(call: Call, payload: Payload, path: Path<String>) -> A
     let wait = Wait::new(wait_max, &call.limits);
     let mut key = idempotency_key(call.request.headers())?;
     let copy = |body: &[u8]| Ok(Zeroizing::new(body.to_vec()));
-    let (inputs, _room) = read_body(&call.request, payload, &call.limits, copy).await?;
+    let (inputs, _capacity) = read_body(&call.request, payload, &call.limits, copy).await?;
     let arrived = Instant::now();
     for _ in 0..TASKS_MAX {
         // The caller cannot fetch a later proof, so the task ends with the wait.

@@ -33,8 +33,8 @@ use zkpnet_api::CheckKeyRequest;
 pub(crate) async fn check(call: Call, payload: Payload, path: Path<String>) -> ApiResult {
     let decode = |body| digest("ptau", CheckKeyRequest::from_body(body)?.ptau);
     let ptau = call.read_json(payload, decode).await?;
-    let (circuit, wait) =
-        (circuit(&call.caller, &path)?, wait_for_check(&call.request, &call.limits));
+    let circuit = circuit(&call.caller, &path)?;
+    let wait = wait_for_check(&call.request, &call.limits);
     checked(check_again(&call.state.circuits, call.caller.tenant, circuit, ptau, wait).await?)?;
     respond_with(call, &path).await
 }

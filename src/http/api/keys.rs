@@ -147,7 +147,8 @@ pub(crate) async fn rotate(call: Call, payload: Payload, path: Path<String>) -> 
         in_range("overlap_seconds", RotateRequest::from_body(body)?.overlap_seconds, 0, SECONDS_MAX)
     };
     let overlap = call.read_json(payload, decode).await?;
-    let (accounts, new) = (call.caller.accounts(&call.state), NewKey::random());
+    let accounts = call.caller.accounts(&call.state);
+    let new = NewKey::random();
     let (key, tenant) = accounts.rotate_key(key_id(&path)?, overlap, new.identity).await?;
     Ok(created(&new, key_document(&key, &tenant, key.created_at, &accounts), call.id))
 }

@@ -2,7 +2,7 @@
 
 use super::tasks::submission::{check_index, decode_leaves};
 use crate::problem::Problem;
-use crate::request::{FromFields as _, RequestId, party_of, read_json};
+use crate::request::{FromFields as _, RequestId, quota_owner_of, read_json};
 use crate::state::{AppState, Limits};
 use actix_web::{HttpRequest, HttpResponse, web};
 use zkpnet_macros::{api_request, api_response};
@@ -59,7 +59,7 @@ pub(crate) async fn root(
     let MerkleRootRequest { leaves, leaf_index } =
         read_json(&request, payload, &limits, MerkleRootRequest::from_body).await?;
     leaf_index.map(|index| check_index(&leaves, index)).transpose()?;
-    let computed = state.tasks.merkle_root(party_of(&request), leaves, leaf_index).await?;
+    let computed = state.tasks.merkle_root(quota_owner_of(&request), leaves, leaf_index).await?;
     Ok(HttpResponse::Ok().json(MerkleRootResponse {
         success: true,
         root: computed.root,

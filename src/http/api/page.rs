@@ -28,10 +28,10 @@ impl<T: Serialize> Page<T> {
     /// Takes items while their JSON fits, and returns the place of the first that does not. An
     /// empty page takes an item of any size, so that a list always advances.
     pub(super) fn fill<P>(&mut self, items: impl IntoIterator<Item = (P, T)>) -> Option<P> {
-        for (place, item) in items {
+        for (position, item) in items {
             let bytes = serde_json::to_vec(&item).map_or(0, |json| json.len()) + ",".len();
             if bytes > self.bytes_left && !self.items.is_empty() {
-                return Some(place);
+                return Some(position);
             }
             self.bytes_left = self.bytes_left.saturating_sub(bytes);
             self.items.push(item);

@@ -71,7 +71,8 @@ pub(crate) fn key_of_task(state: &AppState, task: &Task) -> Result<Option<Circui
 pub(crate) async fn export_proof(call: Call, path: Path<String>) -> ApiResult {
     let task = task_id(&path)?;
     let mut query = Query::of(&call.request, &["format", DEV_KEY])?;
-    let (format, dev_key) = (query.take_as("format", Format::parse)?, DevKey::take(&mut query)?);
+    let format = query.take_as("format", Format::parse)?;
+    let dev_key = DevKey::take(&mut query)?;
     let (name, format) = format.unwrap_or(("snarkjs", Format::Snarkjs));
     let consistency = Consistency::Linearizable;
     let view =

@@ -92,7 +92,7 @@ pub(crate) async fn prove(call: Call, payload: Payload, path: Path<String>) -> A
         None => Ok(misplaced.map_or_else(|| decode_task(body), Err)),
     };
     let read = read_body(&call.request, payload, &call.limits, decode).await;
-    let (decoded, room) = read.map_err(|problem| witness::explained(&call.request, problem))?;
+    let (decoded, capacity) = read.map_err(|problem| witness::explained(&call.request, problem))?;
     call.intake().require(&circuit, idempotency_key.as_ref()).await?;
     let request = order(&circuit, decoded?, idempotency_key);
     let inputs = match &request.input {
@@ -104,7 +104,7 @@ pub(crate) async fn prove(call: Call, payload: Payload, path: Path<String>) -> A
         // `zeroize` wipes spare capacity at once, but elements one by one.
         inputs.clear();
     }
-    drop(room);
+    drop(capacity);
     Ok(respond_after(wait, call, &receipt).await)
 }
 

@@ -109,6 +109,7 @@ fn decode_digests(
     circuit: CircuitId,
     new: ReplaceZkeyRequest,
 ) -> Result<KeyReplacement, FieldError> {
-    let (replaces, key) = (digest("replaces", new.replaces)?, digest("key", new.key)?);
+    let replaces = digest("replaces", new.replaces)?;
+    let key = digest("key", new.key)?;
     Ok(KeyReplacement { circuit, replaces, key, ptau: digest("ptau", new.ptau)? })
 }

@@ -11,7 +11,7 @@ use super::tasks::document::result_document;
 use super::tasks::read::take_filter;
 use super::tasks::{note_received, task_id};
 use crate::problem::{FieldError, Problem};
-use crate::request::{FromFields as _, Json, Query, offload, party_of, text};
+use crate::request::{FromFields as _, Json, Query, offload, quota_owner_of, text};
 use crate::state::AppState;
 use crate::timing::Sight;
 use actix_web::HttpResponse;
@@ -95,8 +95,8 @@ pub(crate) async fn by_id(call: Call, payload: Payload) -> ApiResult {
     let limit = wait.unwrap_or_default().min(call.limits.wait_max);
     let tasks = call.read_json(payload, decode_ids).await?;
     let first = query.take_as("cursor", |text| {
-        let place = text.parse().ok().filter(|place| *place < tasks.len());
-        place.ok_or("is not a cursor of these ids; begin again without one")
+        let position = text.parse().ok().filter(|position| *position < tasks.len());
+        position.ok_or("is not a cursor of these ids; begin again without one")
     })?;
     let tenant = call.caller.tenant;
     let state = &call.state;
@@ -113,14 +113,14 @@ pub(crate) async fn by_id(call: Call, payload: Payload) -> ApiResult {
     let unknown = tasks.iter().filter(|id| views.iter().all(|view| view.task.id != **id));
     let unknown = unknown.map(TaskId::to_string).collect();
     let has_open = views.iter().any(|view| view.task.is_open());
-    let mut placed = with_places(views, &tasks, 0..RESULTS_MAX);
-    placed.retain(|task| Some(task.place) >= first);
+    let mut placed = with_positions(views, &tasks, 0..RESULTS_MAX);
+    placed.retain(|task| Some(task.position) >= first);
     let shown = show(&call, placed, format, requested_bytes(&call.request)).await?;
     Ok(HttpResponse::Ok().json(ResultsResponse {
         success: !shown.has_failure,
         status: if has_open { ResultsStatus::InProgress } else { ResultsStatus::Finished },
         tasks: shown.tasks,
-        next_cursor: shown.next.map(|place| place.to_string()),
+        next_cursor: shown.next.map(|position| position.to_string()),
         unknown,
         warnings: shown.warnings,
         request_id: call.id.0,
@@ -133,8 +133,8 @@ fn decode_ids(body: Json) -> Result<Vec<TaskId>, FieldError> {
         let reason = format!("must have 1 to {RESULTS_MAX} elements, got {}", ids.len());
         return Err(FieldError::new("task_ids", reason));
     }
-    let decode = |(place, json)| {
-        let field = format!("task_ids[{place}]");
+    let decode = |(position, json)| {
+        let field = format!("task_ids[{position}]");
         let wrong = |_| FieldError::new(&field, "must be a UUID, as returned by the submission");
         task_id(&text(&field, json)?).map_err(wrong)
     };
@@ -173,11 +173,11 @@ pub(crate) async fn by_label(call: Call) -> ApiResult {
     let consistency = Consistency::Linearizable;
     let limit = RESULTS_MAX as u16;
     let list = ListTasks { tenant, filter: filter.clone(), before, limit, consistency };
-    let (list, places) = call.state.tasks.list_with_places(list).await?;
+    let (list, positions) = call.state.tasks.list_with_positions(list).await?;
     let ids: Vec<TaskId> = list.tasks.iter().map(|task| task.id).collect();
     let get = GetResults { tenant, tasks: ids.clone(), limit: Duration::ZERO };
     let views = call.state.tasks.results(get).await?;
-    let placed = with_places(views, &ids, places);
+    let placed = with_positions(views, &ids, positions);
     let shown = show(&call, placed, format, PAGE_BYTES).await?;
     let is_whole_job = filter.status.is_none();
     let has_lost_failure =
@@ -197,21 +197,21 @@ fn take_format(query: &mut Query) -> Result<Option<Format>, Problem> {
 
 /// A task, with where a page begins that has it first.
 struct Placed<P> {
-    place: P,
+    position: P,
     view: TaskView,
 }
 
 /// `views` has the order of `ids`, but lacks the unknown ones.
-fn with_places<P>(
+fn with_positions<P>(
     views: Vec<TaskView>,
     ids: &[TaskId],
-    places: impl IntoIterator<Item = P>,
+    positions: impl IntoIterator<Item = P>,
 ) -> Vec<Placed<P>> {
     let mut views = views.into_iter().peekable();
-    let next = |(id, place): (&TaskId, P)| {
-        Some(Placed { place, view: views.next_if(|view| view.task.id == *id)? })
+    let next = |(id, position): (&TaskId, P)| {
+        Some(Placed { position, view: views.next_if(|view| view.task.id == *id)? })
     };
-    ids.iter().zip(places).filter_map(next).collect()
+    ids.iter().zip(positions).filter_map(next).collect()
 }
 
 struct Shown<P> {
@@ -233,7 +233,7 @@ async fn show<P: Copy + Send + 'static>(
     let fill = move || {
         let mut page = Page::new(bytes_max);
         let documents =
-            all.iter().map(|task| (task.place, document(&state, &sight, &task.view, format)));
+            all.iter().map(|task| (task.position, document(&state, &sight, &task.view, format)));
         let next = page.fill(documents);
         let views = all.into_iter().take(page.items.len()).map(|task| task.view);
         let views: Vec<TaskView> = views.collect();
@@ -241,7 +241,7 @@ async fn show<P: Copy + Send + 'static>(
         (Shown { tasks: page.items, next, warnings: warnings(&state, &views), has_failure }, views)
     };
     // Decoding a hundred proofs would delay the other clients of this thread.
-    let (shown, views) = offload(&call.limits, party_of(&call.request), fill).await?;
+    let (shown, views) = offload(&call.limits, quota_owner_of(&call.request), fill).await?;
     views.iter().for_each(|view| note_received(&call.request, &call.state, view));
     Ok(shown)
 }

@@ -193,7 +193,7 @@ pub(crate) async fn delete(call: Call, path: Path<String>) -> ApiResult {
     let accounts = call.caller.accounts(&call.state);
     let tenant = accounts.delete_tenant(&path, cancel_tasks).await?;
     let document = |ledger: &Ledger| {
-        ledger.deleted_tenants().find(|it| it.id == tenant).map(deleted_tenant_document)
+        ledger.deleted_tenants().find(|deleted| deleted.id == tenant).map(deleted_tenant_document)
     };
     let tenant = accounts.raft.with_ledger(document).ok_or(Rejection::UnknownTenant)?;
     Ok(HttpResponse::Ok().json(DeletedTenantResponse {

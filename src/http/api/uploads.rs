@@ -6,10 +6,10 @@ use crate::request::{Query, RequestId, receive};
 use actix_web::HttpResponse;
 use actix_web::http::header::CONTENT_RANGE;
 use actix_web::web::{Path, Payload};
-use zkpnet_actors::runtime::Party;
+use zkpnet_actors::runtime::QuotaOwner;
 use zkpnet_api::UploadResponse;
 use zkpnet_ledger::Digest;
-use zkpnet_store::{PIECE_BYTES_MAX, Progress};
+use zkpnet_store::{CHUNK_BYTES_MAX, Progress};
 
 fn uploaded(digest: Digest, progress: Progress, RequestId(request_id): RequestId) -> HttpResponse {
     let (received, complete) = match progress {
@@ -45,7 +45,7 @@ fn digest(text: &str) -> Result<Digest, Problem> {
 )]
 pub(crate) async fn received(call: Call, path: Path<String>) -> ApiResult {
     let digest = digest(&path)?;
-    let service = call.state.circuits.acting_for(Party::Tenant(call.caller.tenant));
+    let service = call.state.circuits.acting_for(QuotaOwner::Tenant(call.caller.tenant));
     let mut query = Query::of(&call.request, &["bytes", "kind"])?;
     let number = |text: &str| text.parse::<u64>().map_err(|_| "must be a whole number");
     // All other kinds of files share one limit.
@@ -81,7 +81,7 @@ pub(crate) async fn received(call: Call, path: Path<String>) -> ApiResult {
 )]
 pub(crate) async fn upload(call: Call, payload: Payload, path: Path<String>) -> ApiResult {
     let digest = digest(&path)?;
-    let service = call.state.circuits.acting_for(Party::Tenant(call.caller.tenant));
+    let service = call.state.circuits.acting_for(QuotaOwner::Tenant(call.caller.tenant));
     let range = call.request.headers().get(CONTENT_RANGE).map(|value| {
         let range = value.to_str().ok().and_then(content_range);
         range.ok_or_else(|| Problem::field("Content-Range", "must be `bytes FIRST-LAST/TOTAL`"))
@@ -89,17 +89,17 @@ pub(crate) async fn upload(call: Call, payload: Payload, path: Path<String>) -> 
     let range = range.transpose()?;
     // Its share of the memory for bodies stays reserved until the piece is stored.
     let mut received = receive(&call.request, payload, &call.limits).await?;
-    let piece = received.take_bytes();
-    if piece.len() > PIECE_BYTES_MAX {
-        let detail = format!("send the file in pieces of at most {PIECE_BYTES_MAX} bytes");
+    let chunk = received.take_bytes();
+    if chunk.len() > CHUNK_BYTES_MAX {
+        let detail = format!("send the file in pieces of at most {CHUNK_BYTES_MAX} bytes");
         return Err(Problem::new(ProblemCode::BodyTooLarge, detail));
     }
-    let length = piece.len() as u64;
+    let length = chunk.len() as u64;
     let (first, last, total) = range.unwrap_or((0, length.saturating_sub(1), length));
     if last.checked_sub(first).and_then(|rest| rest.checked_add(1)) != Some(length) {
         return Err(Problem::field("Content-Range", "does not have the length of the body"));
     }
-    let progress = service.upload(call.caller.tenant, digest, first, total, piece).await?;
+    let progress = service.upload(call.caller.tenant, digest, first, total, chunk).await?;
     Ok(uploaded(digest, progress, call.id))
 }
 

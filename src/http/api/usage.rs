@@ -79,8 +79,8 @@ impl Selection {
     /// Reads the sums. The caller adds the request's id.
     pub(crate) async fn read(self, state: &AppState) -> Result<UsageTotalsResponse, Problem> {
         let question = move |ledger: &Ledger| self.sum(ledger).map_err(Box::new);
-        let answer = state.raft.query(question, Consistency::Linearizable).await;
-        answer.map_err(read_error)?.value.map_err(|problem| *problem)
+        let response = state.raft.query(question, Consistency::Linearizable).await;
+        response.map_err(read_error)?.value.map_err(|problem| *problem)
     }
 
     fn sum(&self, ledger: &Ledger) -> Result<UsageTotalsResponse, Problem> {

@@ -13,9 +13,9 @@ use actix_web::web::{Path, Payload};
 use actix_web::{HttpRequest, HttpResponse};
 use std::time::Duration;
 use zkpnet_actors::coordinator::circuits::{
-    AddOptions, CircuitError, CircuitFile, NewCircuit, Piece, Step,
+    AddOptions, Chunk, CircuitError, CircuitFile, NewCircuit, Step,
 };
-use zkpnet_actors::runtime::Party;
+use zkpnet_actors::runtime::QuotaOwner;
 use zkpnet_api::AddCircuitRequest;
 use zkpnet_builtin::built_in::BuiltIn;
 use zkpnet_ledger::{CheckInputs, CircuitField, CircuitId, TenantId};
@@ -69,7 +69,8 @@ pub(super) fn checked<T>(step: Step<T>) -> Result<T, Problem> {
 pub(crate) async fn add(call: Call, payload: Payload) -> ApiResult {
     let decode = move |body| decode_circuit(call.caller.tenant, body);
     let Addition { id, content, options } = call.read_json(payload, decode).await?;
-    let (service, wait) = (&call.state.circuits, wait_for_check(&call.request, &call.limits));
+    let service = &call.state.circuits;
+    let wait = wait_for_check(&call.request, &call.limits);
     let has_files = !matches!(content, Content::Unchanged);
     if has_files && options.choices.contains(&CircuitField::KeepInputs(true)) {
         service.require_other_tags_kept(&id)?;
@@ -80,7 +81,7 @@ pub(crate) async fn add(call: Call, payload: Payload) -> ApiResult {
     let circuit = match content {
         Content::Files(new) => checked(service.add(*new, options, wait).await?)?,
         Content::OfTag(from) => {
-            let service = service.acting_for(Party::Tenant(id.tenant()));
+            let service = service.acting_for(QuotaOwner::Tenant(id.tenant()));
             service.add_from(&id, &from, &options).await?
         }
         Content::Unchanged => {
@@ -118,7 +119,7 @@ fn decode_circuit(tenant: TenantId, body: Json) -> Result<Addition, FieldError> 
     let request = AddCircuitRequest::from_body(body)?;
     let wrong = || FieldError::new("check_inputs", "must be auto, coordinator or worker");
     let choice =
-        request.check_inputs.map(|it| CheckInputs::parse(&it).ok_or_else(wrong)).transpose()?;
+        request.check_inputs.map(|text| CheckInputs::parse(&text).ok_or_else(wrong)).transpose()?;
     let choices = [
         choice.map(CircuitField::CheckInputs),
         request.keep_inputs.map(CircuitField::KeepInputs),
@@ -141,8 +142,10 @@ fn decode_circuit(tenant: TenantId, body: Json) -> Result<Addition, FieldError> 
     if BuiltIn::find_tagged(&name).is_some() {
         return Err(FieldError::new("name", "is the name of a built-in circuit"));
     }
-    let (wasm, sym) = (digest("wasm", wasm)?, digest("sym", sym)?);
-    let (zkey, ptau) = (digest("zkey", zkey)?, digest("ptau", ptau)?);
+    let wasm = digest("wasm", wasm)?;
+    let sym = digest("sym", sym)?;
+    let zkey = digest("zkey", zkey)?;
+    let ptau = digest("ptau", ptau)?;
     if ptau.is_some() && zkey.is_none() {
         return Err(FieldError::new("ptau", "needs a `zkey`"));
     }
@@ -185,7 +188,8 @@ fn other_tag(id: &CircuitId, from: &str, has_files: bool) -> Result<Content, Fie
 fn check_inputs(names: Vec<String>) -> Result<InputList, FieldError> {
     let list = InputList(names);
     let is_name = |name: &String| {
-        (1..=INPUT_BYTES_MAX).contains(&name.len()) && name.bytes().all(|it| it.is_ascii_graphic())
+        (1..=INPUT_BYTES_MAX).contains(&name.len())
+            && name.bytes().all(|byte| byte.is_ascii_graphic())
     };
     if (1..=INPUTS_MAX).contains(&list.0.len()) && list.0.iter().all(is_name) {
         return Ok(list);
@@ -227,20 +231,20 @@ pub(crate) async fn file(call: Call, path: Path<(String, String)>) -> ApiResult 
     let kind = CircuitFile::parse(&kind)
         .ok_or_else(|| Problem::field("kind", "must be r1cs, sym, wasm or zkey"))?;
     let circuit = circuit(&call.caller, &name)?;
-    let service = call.state.circuits.acting_for(Party::Tenant(call.caller.tenant));
-    let read = async || Ok(service.read_piece(&circuit, kind, offset).await?);
-    let Piece { bytes: piece, total, digest } = call.state.read_current(read).await?;
+    let service = call.state.circuits.acting_for(QuotaOwner::Tenant(call.caller.tenant));
+    let read = async || Ok(service.read_chunk(&circuit, kind, offset).await?);
+    let Chunk { bytes: chunk, total, digest } = call.state.read_current(read).await?;
     if offset > total {
         return Err(Problem::field("offset", format!("the file has only {total} bytes")));
     }
-    let end = offset + piece.len() as u64;
+    let end = offset + chunk.len() as u64;
     let mut response = HttpResponse::Ok();
     if end < total {
         response = HttpResponse::PartialContent();
         response.insert_header((CONTENT_RANGE, format!("bytes {offset}-{}/{total}", end - 1)));
     }
     response.insert_header((ETAG, format!("\"{digest}\"")));
-    Ok(response.content_type("application/octet-stream").body(piece))
+    Ok(response.content_type("application/octet-stream").body(chunk))
 }
 
 /// Remove a circuit
@@ -285,13 +289,13 @@ impl From<CircuitError> for Problem {
             CircuitError::File(FileError::NotFound(_) | FileError::Damaged(_)) => {
                 Self::new(ProblemCode::Unavailable, text)
             }
-            CircuitError::File(FileError::NoRoom { .. }) => {
+            CircuitError::File(FileError::NoSpace { .. }) => {
                 Self::new(ProblemCode::StorageLow, text)
             }
             CircuitError::File(_) => Self::field("digest", text),
             CircuitError::NoLeader { .. } => Self::new(ProblemCode::NoLeader, text),
             CircuitError::Quota(_) => Self::new(ProblemCode::QuotaExceeded, text),
-            CircuitError::NoRoom(_) => Self::new(ProblemCode::BodyTooLarge, text),
+            CircuitError::NoSpace(_) => Self::new(ProblemCode::BodyTooLarge, text),
             CircuitError::StorageLow(_) => Self::new(ProblemCode::StorageLow, text),
             CircuitError::TryAgain(_) => Self::new(ProblemCode::Unavailable, text),
             CircuitError::Overloaded(_) => Self::new(ProblemCode::Overloaded, text),

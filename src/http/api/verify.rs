@@ -23,7 +23,7 @@ use std::time::Duration;
 use utoipa::ToSchema;
 use zkpnet_actors::coordinator::raft_node::Consistency;
 use zkpnet_actors::coordinator::tasks::{GetTask, VerifyProof};
-use zkpnet_actors::runtime::Party;
+use zkpnet_actors::runtime::QuotaOwner;
 use zkpnet_circom::KeyPoints;
 use zkpnet_groth16::circom::Proof;
 use zkpnet_ledger::{Circuit, Digest, PUBLIC_SIGNALS_CEILING, Task, TaskId};
@@ -111,7 +111,7 @@ pub(super) struct VerifyResponse {
 }
 
 /// A decoded request.
-struct Claim {
+struct DecodedRequest {
     circuit: Option<String>,
     proof: Vec<u8>,
     signals: PublicInputs,
@@ -143,7 +143,7 @@ struct Claim {
 )]
 pub(crate) async fn verify(call: Call, payload: Payload) -> ApiResult {
     check_content_type(&call.request)?;
-    let Claim { circuit, proof, signals, signals_field, key_digest, own_key, task } =
+    let DecodedRequest { circuit, proof, signals, signals_field, key_digest, own_key, task } =
         read_body(&call.request, payload, &call.limits, decode_claim).await?.0;
     let mut registered = None;
     if let Some(name) = circuit.clone().or_else(|| key_digest.map(|key| key.to_string())) {
@@ -226,7 +226,9 @@ async fn with_registered_key(
 ) -> Result<Reasons, Problem> {
     // The digest still means this key if the circuit is replaced meanwhile.
     let key = key.verifying_key;
-    let (tenant, circuit, public_inputs) = (caller.tenant, key.to_string(), signals.to_vec());
+    let tenant = caller.tenant;
+    let circuit = key.to_string();
+    let public_inputs = signals.to_vec();
     let holds = state.tasks.verify(VerifyProof { tenant, circuit, proof, public_inputs }).await?;
     let other = |named| format!("the proof is of verifying key {named}, and the circuit has {key}");
     let fails = || format!("the proof does not hold for these inputs and verifying key {key}");
@@ -262,7 +264,7 @@ async fn with_own_key(
         let fails = || "the proof does not hold for these inputs and this key".to_owned();
         Ok((other, (!holds).then(fails)))
     };
-    offload_within(limits, Party::Tenant(tenant), TURN_LIMIT, check).await?
+    offload_within(limits, QuotaOwner::Tenant(tenant), TURN_LIMIT, check).await?
 }
 
 fn invalid_proof(error: impl std::error::Error) -> Problem {
@@ -277,7 +279,7 @@ fn other_signal(state: &AppState, task: &Task, given: &[Bytes32]) -> Option<Stri
     Some(format!("the task's public input {name} is {value}"))
 }
 
-fn decode_claim(body: &[u8]) -> Result<Claim, Problem> {
+fn decode_claim(body: &[u8]) -> Result<DecodedRequest, Problem> {
     let mut body = parse_with_signals(body, &SIGNALS, 0)?;
     // rapidsnark writes null for a circuit without public signals.
     for name in SIGNALS {
@@ -309,7 +311,7 @@ fn decode_claim(body: &[u8]) -> Result<Claim, Problem> {
     };
     let task = request.task_id.map(|id| task_id(&id)).transpose();
     let task = task.map_err(|_| FieldError::new("task_id", "must be a UUID"))?;
-    Ok(Claim { circuit, proof, signals, signals_field, key_digest, own_key, task })
+    Ok(DecodedRequest { circuit, proof, signals, signals_field, key_digest, own_key, task })
 }
 
 /// Returns the bytes of a proof that is hexadecimal, or in the form of snarkjs.
@@ -342,7 +344,8 @@ fn decode_key(json: Json) -> Result<KeyPoints, FieldError> {
 
 /// Returns the one field of [`SIGNALS`] that a request must have.
 fn only_one(fields: [Option<PublicInputs>; 3]) -> Result<(&'static str, PublicInputs), FieldError> {
-    let mut present = SIGNALS.into_iter().zip(fields).filter_map(|(name, it)| Some((name, it?)));
+    let mut present =
+        SIGNALS.into_iter().zip(fields).filter_map(|(name, value)| Some((name, value?)));
     let first = present.next().ok_or_else(|| FieldError::new("public_inputs", "is missing"))?;
     match present.next() {
         Some((second, _)) => {
@@ -390,7 +393,7 @@ pub(super) fn decode_signals(field: &str, json: Json) -> Result<Vec<Bytes32>, Fi
     if signals.len() > SIGNALS_MAX {
         return Err(too_many(field));
     }
-    let read = |(place, json)| read_signal(&format!("{field}[{place}]"), json);
+    let read = |(position, json)| read_signal(&format!("{field}[{position}]"), json);
     signals.iter().enumerate().map(read).collect()
 }
 

@@ -10,7 +10,7 @@ use actix_web::web::{Path, Payload};
 use zkpnet_actors::coordinator::circuits::{
     CircuitError, GoBack, HistoryEntry, Obstacle, owner_of,
 };
-use zkpnet_actors::runtime::Party;
+use zkpnet_actors::runtime::QuotaOwner;
 use zkpnet_api::{CircuitHistoryResponse, RollbackRequest, VersionDocument};
 use zkpnet_ledger::{CircuitId, VersionName};
 
@@ -62,7 +62,7 @@ pub(crate) async fn roll_back(call: Call, payload: Payload, path: Path<String>) 
     let id = own_circuit(&call, &path)?;
     let request = call.read_json(payload, move |body| decode(id, body)).await?;
     let service = &call.state.circuits;
-    service.acting_for(Party::Tenant(call.caller.tenant)).roll_back(&request).await?;
+    service.acting_for(QuotaOwner::Tenant(call.caller.tenant)).roll_back(&request).await?;
     let mut circuit = circuits::one(&call.state, &call.caller, &path).await?;
     circuit.previous_verifying_key =
         service.previous_key(&request.circuit).map(|key| key.to_string());
@@ -71,7 +71,7 @@ pub(crate) async fn roll_back(call: Call, payload: Payload, path: Path<String>) 
 
 fn own_circuit(call: &Call, name: &str) -> Result<CircuitId, Problem> {
     let id = circuit(&call.caller, name)?;
-    if owner_of(&id) == Party::Node {
+    if owner_of(&id) == QuotaOwner::Node {
         let detail = format!("circuit {} is built in, and has no versions", id.name());
         return Err(Problem::new(ProblemCode::ChangeRefused, detail));
     }

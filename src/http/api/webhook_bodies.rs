@@ -63,6 +63,7 @@ fn message(delivery: &Delivery, data: &Value) -> String {
 /// What the delivery itself has.
 fn essence(delivery: &Delivery) -> Value {
     let Some(end) = &delivery.about else { return json!({}) };
-    let (status, circuit) = (end.status.as_str(), end.circuit.name());
+    let status = end.status.as_str();
+    let circuit = end.circuit.name();
     json!({"task_id": end.task.to_string(), "status": status, "circuit": circuit})
 }

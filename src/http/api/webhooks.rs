@@ -228,8 +228,10 @@ fn parse_status(text: &str) -> Result<String, &'static str> {
 )]
 pub(crate) async fn deliveries(call: Call, path: Path<String>) -> ApiResult {
     let status = Query::of(&call.request, &["status"])?.take_as("status", parse_status)?;
-    let (tenant, webhook) = (call.caller.tenant, webhook_id(&path)?);
-    let is_wanted = |it: &&Delivery| status.as_ref().is_none_or(|status| it.status() == status);
+    let tenant = call.caller.tenant;
+    let webhook = webhook_id(&path)?;
+    let is_wanted =
+        |delivery: &&Delivery| status.as_ref().is_none_or(|status| delivery.status() == status);
     let precision = call.sight().overall;
     let read = |ledger: &Ledger| {
         let dropped = ledger.webhook(tenant, webhook)?.dropped;

@@ -16,7 +16,7 @@ use bytes::Bytes;
 use tokio::time::Instant;
 use zeroize::Zeroizing;
 use zkpnet_actors::coordinator::tasks::{Receipt, SubmitWitness, WitnessSource};
-use zkpnet_actors::runtime::{Party, Share};
+use zkpnet_actors::runtime::{QuotaOwner, Share};
 use zkpnet_api::{CommonOptions, PriorityName};
 use zkpnet_ledger::{CircuitId, IdempotencyKey, TaskOptions};
 
@@ -30,7 +30,8 @@ pub(super) async fn stream(
     circuit: &CircuitId,
     idempotency_key: Option<IdempotencyKey>,
 ) -> Result<Receipt, Problem> {
-    let (Call { request, state, limits, .. }, caller) = (call, call.caller);
+    let Call { request, state, limits, .. } = call;
+    let caller = call.caller;
     let (bytes, mut options) = head(request, limits)?;
     options.submitted_by = Some(call.caller_id());
     let key = idempotency_key.clone();
@@ -109,7 +110,7 @@ impl WitnessSource for Body<'_> {
     type Error = Problem;
 
     async fn read(&mut self, bytes: usize) -> Result<Zeroizing<Vec<u8>>, Problem> {
-        self.limits.precedence.pace(Party::Tenant(self.caller.tenant), u64::MAX).await;
+        self.limits.precedence.pace(QuotaOwner::Tenant(self.caller.tenant), u64::MAX).await;
         // The time is for the whole chunk, so that a trickle cannot hold a place.
         let deadline = Instant::now() + self.limits.request_timeout;
         let mut chunk = Zeroizing::new(Vec::with_capacity(bytes));
@@ -126,8 +127,8 @@ impl WitnessSource for Body<'_> {
     }
 
     fn keep(&mut self, chunk: &[u8]) -> Result<(), Problem> {
-        let party = Party::Tenant(self.caller.tenant);
-        let empty = || Received::new(self.limits, party, self.bytes as usize);
+        let quota_owner = QuotaOwner::Tenant(self.caller.tenant);
+        let empty = || Received::new(self.limits, quota_owner, self.bytes as usize);
         self.kept.get_or_insert_with(empty).append(chunk)
     }
 

@@ -43,7 +43,8 @@ impl Login {
         let (key, rest) = text.strip_prefix(PREFIX)?.split_once('_')?;
         let (ends_at, seal) = rest.split_once('_')?;
         let number = |hex: &str| u64::from_str_radix(hex, 16).ok();
-        let (key, ends_at) = (KeyId(number(key)?), UnixMillis(number(ends_at)?));
+        let key = KeyId(number(key)?);
+        let ends_at = UnixMillis(number(ends_at)?);
         Some(Self { key, ends_at, seal: blake3::Hash::from_hex(seal).ok()? })
     }
 
@@ -212,7 +213,8 @@ mod tests {
         let key = ("authorization", "Bearer zkp_1");
         assert_eq!(adopted("/tasks", &[cookie, key]), bearer("zkp_1"));
         assert_eq!(adopted("/tasks", &[("cookie", "other=abc")]), None);
-        let (site, script) = (("sec-fetch-site", "same-site"), ("origin", "http://localhost:3000"));
+        let site = ("sec-fetch-site", "same-site");
+        let script = ("origin", "http://localhost:3000");
         assert_eq!(adopted("/tasks", &[cookie, site]), bearer("abc"), "a link on another page");
         assert_eq!(adopted("/tasks", &[cookie, site, script]), None, "a page that CORS allows");
         assert_eq!(adopted("/tasks", &[cookie, script]), None, "the same over plain HTTP");

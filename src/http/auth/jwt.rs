@@ -257,8 +257,8 @@ impl TokenRules {
             None => {
                 let tenant = claim_at(claims, &self.tenant_claim).and_then(Value::as_str);
                 let is_scope = matches!(&*self.role_claim, "scope" | "scp");
-                let role =
-                    claim_at(claims, &self.role_claim).and_then(|it| highest_role(it, is_scope));
+                let role = claim_at(claims, &self.role_claim)
+                    .and_then(|claim| highest_role(claim, is_scope));
                 (tenant.ok_or(Refusal::NoTenant)?.to_owned(), role.ok_or(Refusal::NoRole)?)
             }
         };

@@ -119,7 +119,7 @@ fn row(entry: &AuditEntryDocument, filters: &Filters, has_tenants: bool) -> Html
                 }
                 @if entry.name.is_some() { span.more { (entry.object) } }
             }
-            td { ul { @for it in &entry.changes { li { (change(it, &entry.action)) } } } }
+            td { ul { @for changed in &entry.changes { li { (change(changed, &entry.action)) } } } }
         }
     }
 }

@@ -7,7 +7,7 @@ use super::{Viewer, copy_button};
 use crate::state::AppState;
 use maud::{Html, html};
 use zkpnet_actors::coordinator::circuits::{is_visible, owner_of};
-use zkpnet_actors::runtime::Party;
+use zkpnet_actors::runtime::QuotaOwner;
 use zkpnet_builtin::built_in::BuiltIn;
 use zkpnet_ledger::{CircuitId, KeyRole, Ledger, TenantId};
 use zkpnet_proof::catalog;
@@ -41,7 +41,7 @@ impl CircuitNames {
 
 /// Whether the circuit belongs to one tenant, and does not serve all.
 pub(super) fn is_own(id: &CircuitId) -> bool {
-    owner_of(id) != Party::Node
+    owner_of(id) != QuotaOwner::Node
 }
 
 /// What a tenant without circuits of its own can do.

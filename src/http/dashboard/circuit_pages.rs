@@ -107,7 +107,8 @@ pub(crate) async fn one(
     caller: Caller,
     state: web::Data<AppState>,
 ) -> Result<HttpResponse, Problem> {
-    let (viewer, range) = (Viewer::new(caller, &state), chosen_range(&request)?);
+    let viewer = Viewer::new(caller, &state);
+    let range = chosen_range(&request)?;
     let circuit = circuits::one(&state, &caller, &path).await?;
     let sight = Sight::new(&request, &state, caller);
     let (mut history, _guard) = History::read(&state, &sight, Some(caller.tenant), range).await?;
@@ -160,7 +161,7 @@ fn facts(circuit: &CircuitDocument) -> Html {
             .head { h2 { "Details" } }
             dl.facts {
                 dt { "Key origin" }
-                dd { (key(circuit)) @for it in &circuit.warnings { p.more { (sentence(it)) "." } } }
+                dd { (key(circuit)) @for warning in &circuit.warnings { p.more { (sentence(warning)) "." } } }
                 @if let Some(digest) = &circuit.verifying_key {
                     dt { "Verifying key" } dd { (value(digest)) }
                 }

@@ -49,12 +49,12 @@ impl Health {
 
 /// Missing members come first. Tenants are not told what the warnings for operators say.
 fn shown(viewer: &Viewer, mut findings: Vec<Finding>) -> Vec<Finding> {
-    if !viewer.sees_cluster() && findings.iter().any(|it| !it.affects_clients) {
-        findings.retain(|it| it.affects_clients);
+    if !viewer.sees_cluster() && findings.iter().any(|finding| !finding.affects_clients) {
+        findings.retain(|finding| finding.affects_clients);
         let detail = "there is a warning for the operators";
         findings.push(Finding::warning("other", detail));
     }
-    findings.sort_by_key(|it| (it.code != MEMBERS_MISSING, !it.affects_clients));
+    findings.sort_by_key(|finding| (finding.code != MEMBERS_MISSING, !finding.affects_clients));
     findings
 }
 
@@ -90,7 +90,8 @@ pub(super) fn section(viewer: &Viewer, history: &History, health: &Health) -> Ht
     let Health { view, findings, .. } = health;
     let usage = history.activity.usage;
     let waiting = usage.open_tasks.saturating_sub(usage.running);
-    let (class, (state, more)) = match findings.iter().map(|it| it.affects_clients).max() {
+    let (class, (state, more)) = match findings.iter().map(|finding| finding.affects_clients).max()
+    {
         Some(true) => ("first troubled", trouble(health)),
         Some(false) => ("first warned", trouble(health)),
         None => ("first", progress(history, view, waiting)),
@@ -131,11 +132,11 @@ fn item(viewer: &Viewer, finding: &Finding) -> Html {
 /// A summary of the findings, and what follows from them.
 fn trouble(Health { status, findings, .. }: &Health) -> (String, String) {
     let has = |kind| format!("The service has {}.", count(findings.len() as u64, kind));
-    let (state, more) = if findings.iter().any(|it| it.code == NO_LEADER) {
+    let (state, more) = if findings.iter().any(|finding| finding.code == NO_LEADER) {
         ("The cluster has no leader.".into(), "It accepts no tasks until a majority elects one.")
     } else if *status == HealthStatus::Unhealthy {
         ("The service cannot accept tasks.".into(), "")
-    } else if findings.iter().any(|it| it.affects_clients) {
+    } else if findings.iter().any(|finding| finding.affects_clients) {
         (has("problem"), "")
     } else {
         (has("warning"), "")
@@ -176,7 +177,8 @@ mod tests {
 
     /// The first sentence after a change of a quiet and healthy service.
     fn headline(change: impl FnOnce(&mut History, &mut HealthView)) -> String {
-        let (mut history, mut view) = (hour_with(vec![proof("a:b", 600_000, 1_500)]), healthy());
+        let mut history = hour_with(vec![proof("a:b", 600_000, 1_500)]);
+        let mut view = healthy();
         change(&mut history, &mut view);
         let health = Health {
             members: Members::default(),
@@ -232,7 +234,8 @@ mod tests {
     }
 
     fn viewer(is_operator: bool) -> Viewer {
-        let (tenant, role) = (TenantId(7), KeyRole::Read);
+        let tenant = TenantId(7);
+        let role = KeyRole::Read;
         let caller =
             Caller { tenant, role, key: None, login: None, is_identified: true, is_operator };
         Viewer { caller, tenant: "team".into() }

@@ -45,7 +45,8 @@ pub(super) async fn main(
     let tenant = (!sees_all).then_some(viewer.caller.tenant);
     let (history, _guard) = History::read(state, sight, tenant, range).await?;
     let health = Health::read(viewer, state, &history).await?;
-    let (mut workers, mut last) = (html! {}, html! {});
+    let mut workers = html! {};
+    let mut last = html! {};
     if viewer.sees_cluster() {
         let fleet = if health.view.raft.is_leader {
             let fleet = tokio::time::timeout(FLEET_LIMIT, state.workers.fleet()).await;
@@ -188,7 +189,7 @@ fn shown_workers(now: UnixMillis, mut workers: Vec<WorkerView>, fleet: &[FleetMe
                         th { "Worker" } th { "Load" } th { "Keys in memory" } th.wide { "Version" }
                     } }
                 }
-                tbody { @for it in workers.iter().take(WORKERS_MAX) { (worker(now, it, fleet)) } }
+                tbody { @for other in workers.iter().take(WORKERS_MAX) { (worker(now, other, fleet)) } }
             }
             @if hidden > 0 { p.empty { "and " (count(hidden as u64, "more worker")) } }
             @if workers.is_empty() { p.empty { "No worker has registered." } }
@@ -316,7 +317,8 @@ mod tests {
     fn a_paused_worker_comes_first_and_shows_no_free_slots() {
         let mut workers: Vec<WorkerView> = (0..=WORKERS_MAX).map(busy_worker).collect();
         let last = workers.last_mut().unwrap();
-        let (worker, until) = (last.worker.id.clone(), NOW.plus(40_000));
+        let worker = last.worker.id.clone();
+        let until = NOW.plus(40_000);
         last.paused = Some(PausedWorker { worker, failures: 3, reason: "<disk>".into(), until });
         last.held = 0;
         let fault = Some("hang".into());

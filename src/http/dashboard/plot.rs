@@ -48,10 +48,10 @@ impl TimeAxis {
         let failed = self.columns(failed.map(|at| (at, ())));
         let counts = || proved.iter().map(count_of).zip(failed.iter().map(count_of));
         let scale = Scale::from_counts(counts().map(|(a, b)| a + b).max().unwrap_or(0));
-        let bar = |(place, (proved, failed)): (u64, (u64, u64))| {
+        let bar = |(position, (proved, failed)): (u64, (u64, u64))| {
             let text = format!("{}, {} failed", count(proved, "proof"), number(failed));
             let [lower, upper] = scale.stack(proved, failed);
-            (proved + failed > 0).then(|| self.bar(place, &text, lower, "bad", upper))
+            (proved + failed > 0).then(|| self.bar(position, &text, lower, "bad", upper))
         };
         let bars = (0..).zip(counts()).filter_map(bar).collect();
         self.chart("Proved and failed tasks over time", &scale, bars)
@@ -68,11 +68,11 @@ impl TimeAxis {
             self.columns(durations).into_iter().map(Spread::from_values).collect();
         let longest = spreads.iter().flatten().map(|spread| spread.high).max();
         let scale = Scale::from_durations(longest.unwrap_or(0));
-        let bar = |(place, spread): (u64, Option<Spread>)| {
+        let bar = |(position, spread): (u64, Option<Spread>)| {
             let Spread { median, high } = spread?;
             let text = format!("median {}, 95th percentile {}", duration(median), duration(high));
             let lower = scale.height(median);
-            Some(self.bar(place, &text, lower, "high", scale.height(high) - lower))
+            Some(self.bar(position, &text, lower, "high", scale.height(high) - lower))
         };
         self.chart(label, &scale, (0..).zip(spreads).filter_map(bar).collect())
     }
@@ -96,8 +96,8 @@ impl TimeAxis {
     fn columns<T: Clone>(&self, values: impl Iterator<Item = (UnixMillis, T)>) -> Vec<Vec<T>> {
         let mut columns = vec![Vec::new(); self.column_count() as usize];
         for (at, value) in values {
-            let place = at.0.saturating_sub(self.start_ms()) / self.range.column_ms;
-            if let Some(column) = columns.get_mut(place.min(self.column_count() - 1) as usize) {
+            let position = at.0.saturating_sub(self.start_ms()) / self.range.column_ms;
+            if let Some(column) = columns.get_mut(position.min(self.column_count() - 1) as usize) {
                 column.push(value);
             }
         }
@@ -105,9 +105,10 @@ impl TimeAxis {
     }
 
     /// A bar of two parts, given by their heights. `text` appears under the pointer.
-    fn bar(&self, place: u64, text: &str, lower: u64, upper_class: &str, upper: u64) -> Html {
-        let begin = self.start_ms() + place * self.range.column_ms;
-        let (left, width) = (self.position(begin), WHOLE / self.column_count() * 3 / 4);
+    fn bar(&self, position: u64, text: &str, lower: u64, upper_class: &str, upper: u64) -> Html {
+        let begin = self.start_ms() + position * self.range.column_ms;
+        let left = self.position(begin);
+        let width = WHOLE / self.column_count() * 3 / 4;
         let when = match self.range.column_ms {
             ..MINUTE => format!("{}:{:02}", time_of_day(begin), begin % MINUTE / SECOND),
             _ if self.range.length_ms < DAY => time_of_day(begin),
@@ -188,10 +189,10 @@ impl DayAxis {
         html! {
             .chart { svg role="img" aria-label=(label) {
                 @for step in 0..=scale.steps { (scale.grid_line(step)) }
-                @for place in (0..self.column_count()).step_by(7) {
-                    @let middle = percent(share(place, self.column_count()) + self.bar_width() / 2);
+                @for position in (0..self.column_count()).step_by(7) {
+                    @let middle = percent(share(position, self.column_count()) + self.bar_width() / 2);
                     line.tick x1=(middle) x2=(middle) y1="100%" y2="104%" {}
-                    text.time.middle x=(middle) y="100%" dy="19" { (place + 1) }
+                    text.time.middle x=(middle) y="100%" dy="19" { (position + 1) }
                 }
                 @for bar in bars { (bar) }
             } }
@@ -265,8 +266,8 @@ impl Spread {
     /// `None` without values.
     pub(super) fn from_values(mut values: Vec<u64>) -> Option<Self> {
         let mut percentile = |percent: usize| {
-            let place = (values.len() * percent).div_ceil(100).checked_sub(1)?;
-            Some(*values.select_nth_unstable(place).1)
+            let position = (values.len() * percent).div_ceil(100).checked_sub(1)?;
+            Some(*values.select_nth_unstable(position).1)
         };
         Some(Self { median: percentile(50)?, high: percentile(95)? })
     }
@@ -289,8 +290,8 @@ fn bar_parts([left, width]: [u64; 2], [lower, upper]: [u64; 2], upper_class: &st
     html! { (part("low", 0, lower)) (part(upper_class, lower, upper)) }
 }
 
-fn rectangle(class: &str, place: [u64; 4]) -> Html {
-    let [x, y, width, height] = place.map(percent);
+fn rectangle(class: &str, position: [u64; 4]) -> Html {
+    let [x, y, width, height] = position.map(percent);
     html! { rect.(class) x=(x) y=(y) width=(width) height=(height) {} }
 }
 

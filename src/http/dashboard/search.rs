@@ -93,7 +93,10 @@ impl Term {
             || task.summary.as_deref().is_some_and(has)
             || task.labels.iter().any(|(name, value)| has(&format!("{name} {value}")))
             || failure(task).is_some_and(|(why, code)| has(&why) || has(failure_text(code)))
-            || task.attempts.iter().any(|it| has(&format!("{}: {}", it.worker, attempt_end(it).0)))
+            || task
+                .attempts
+                .iter()
+                .any(|attempt| has(&format!("{}: {}", attempt.worker, attempt_end(attempt).0)))
             || self.signal.is_some_and(|signal| task.public_inputs.contains(&signal))
             || matches!(&task.state, TaskState::Completed { verifying_key, .. }
                 if hex::encode(verifying_key.0) == self.words)
@@ -101,9 +104,10 @@ impl Term {
 
     /// Only whole words count, so that `order 47` does not find `order 4711`.
     fn is_in(&self, text: &str) -> bool {
-        let (text, words) = (normalised(text), self.words.as_str());
+        let text = normalised(text);
+        let words = self.words.as_str();
         // Scripts without case, such as Chinese, may have no spaces between their words.
-        let is_word = |it: char| it.is_lowercase() || it.is_numeric();
+        let is_word = |character: char| character.is_lowercase() || character.is_numeric();
         let splits_word = |at: usize| {
             let (before, after) = text.split_at(at);
             before.ends_with(is_word) && after.starts_with(is_word)

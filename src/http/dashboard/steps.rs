@@ -46,7 +46,7 @@ fn rows(task: &Task) -> Option<Vec<Row>> {
 pub(super) fn section(task: &Task) -> Html {
     let Some(rows) = rows(task) else { return html! {} };
     let total_ms = rows.iter().map(|row| row.length_ms).sum::<u64>().max(1);
-    let place = |ms: u64| ms.saturating_mul(WHOLE - 1) / total_ms;
+    let position = |ms: u64| ms.saturating_mul(WHOLE - 1) / total_ms;
     html! {
         section.course #steps {
             .head { h2 { "Timeline" } }
@@ -54,7 +54,7 @@ pub(super) fn section(task: &Task) -> Html {
                 span { (row.name) }
                 svg viewBox={ "0 0 " (WHOLE) " 10" } preserveAspectRatio="none" aria-hidden="true" {
                     @if row.length_ms > 0 {
-                        rect x=(place(row.begin_ms)) width=(place(row.length_ms).max(1)) height="10" {}
+                        rect x=(position(row.begin_ms)) width=(position(row.length_ms).max(1)) height="10" {}
                     }
                 }
                 b { (exact_duration(row.length_ms)) }

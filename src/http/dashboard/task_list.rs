@@ -72,8 +72,8 @@ impl ListQuery {
             // Like a whole id, it finds its task whatever else is chosen.
             return Ok(TaskFilter::default());
         }
-        let is_it = |status: &TaskStatus| status.as_str() == self.status;
-        let status = TaskStatus::ALL.into_iter().find(is_it);
+        let is_wanted = |status: &TaskStatus| status.as_str() == self.status;
+        let status = TaskStatus::ALL.into_iter().find(is_wanted);
         if status.is_none() && !self.status.is_empty() {
             return Err(Problem::field("status", "is not the status of a task"));
         }
@@ -272,7 +272,8 @@ fn table(now: UnixMillis, found: &TaskList, can_change: bool, sight: &Sight) -> 
         th.number.wide { "Total" }
     };
     let row = |task: &Task| {
-        let (name, status) = (name(task), task.status());
+        let name = name(task);
+        let status = task.status();
         let precision = sight.of(task);
         let timeline = precision.is_exact().then(|| Timeline::from_task(task, now));
         html! {
@@ -323,7 +324,8 @@ fn marks(task: &Task, name: &str) -> Html {
 
 /// The attempts of a task that has failed, or whose attempts have.
 fn troubles(task: &Task) -> Html {
-    let failed: Vec<_> = task.attempts.iter().filter(|it| attempt_end(it).1 == "bad").collect();
+    let failed: Vec<_> =
+        task.attempts.iter().filter(|attempt| attempt_end(attempt).1 == "bad").collect();
     let why = failure(task).map(|(_, code)| failure_text(code));
     html! {
         @if !failed.is_empty() {
@@ -332,7 +334,7 @@ fn troubles(task: &Task) -> Html {
                     @if let Some(why) = why { span.bad { (why) } ", " }
                     (count(failed.len() as u64, "failed attempt"))
                 }
-                ol { @for it in failed { li { (it.worker) ": " (attempt_end(it).0) } } }
+                ol { @for attempt in failed { li { (attempt.worker) ": " (attempt_end(attempt).0) } } }
             }
         } @else if let Some(why) = why {
             span.more.bad { (why) }

@@ -76,7 +76,9 @@ fn head(view: &TaskView, outlook: &Outlook, now: UnixMillis, scope: &Scope, sigh
     };
     let (title, why) = match &task.state {
         TaskState::Completed { .. } => (ended("Completed", "in"), None),
-        TaskState::Failed { .. } => (ended("Failed", "after"), failure(task).map(|it| it.0)),
+        TaskState::Failed { .. } => {
+            (ended("Failed", "after"), failure(task).map(|failure| failure.0))
+        }
         TaskState::Cancelled { .. } => (ended("Cancelled", "after"), None),
         TaskState::Leased(lease) if lease.started_at.is_none() => {
             (format!("Assigned to {}", lease.worker), None)
@@ -127,7 +129,7 @@ fn head(view: &TaskView, outlook: &Outlook, now: UnixMillis, scope: &Scope, sigh
 /// The task's steps, as a bar with a legend and as a list.
 fn course(task: &Task, now: UnixMillis) -> Html {
     let timeline = Timeline::from_task(task, now);
-    let place = |ms: u64| ms * 1000 / timeline.total_ms.max(1);
+    let position = |ms: u64| ms * 1000 / timeline.total_ms.max(1);
     let total = if task.is_open() { "Total so far " } else { "Total " };
     let bar = html! {
         figcaption {
@@ -141,7 +143,7 @@ fn course(task: &Task, now: UnixMillis) -> Html {
         }
         svg viewBox="0 0 1000 10" preserveAspectRatio="none" aria-hidden="true" {
             @for step in &timeline.steps {
-                @let (from, to) = (place(step.begin_ms), place(step.begin_ms + step.length_ms));
+                @let (from, to) = (position(step.begin_ms), position(step.begin_ms + step.length_ms));
                 rect.(step.part.class()) x=(from) width=(to - from) height="10" {}
             }
         }
@@ -266,7 +268,8 @@ pub(crate) async fn file(
     state: web::Data<AppState>,
 ) -> Result<HttpResponse, Problem> {
     let (task, file) = path.into_inner();
-    let (task, consistency) = (task_id(&task)?, Consistency::Linearizable);
+    let task = task_id(&task)?;
+    let consistency = Consistency::Linearizable;
     let view = state.tasks.get(GetTask { tenant: caller.tenant, task, consistency }).await?;
     let no_proof = || Problem::new(ProblemCode::NoProof, "the task has no proof");
     let FinishedProof { key, proof, signals } =

@@ -82,7 +82,7 @@ impl<'a> Timeline<'a> {
         }
         timeline.extend(limit, Part::Waiting, None);
         if let Some((number, _)) = proving {
-            let attempt = task.attempts.iter().find(|it| it.attempt == number);
+            let attempt = task.attempts.iter().find(|attempt| attempt.attempt == number);
             timeline.extend(end, Part::Proving, attempt);
         }
         timeline
@@ -122,7 +122,8 @@ mod tests {
     }
 
     fn attempt(number: u32, granted_ms: u64, end: Option<AttemptEnd>) -> AttemptRecord {
-        let (granted_at, end) = (UnixMillis(granted_ms), end.map(|how| (END, how)));
+        let granted_at = UnixMillis(granted_ms);
+        let end = end.map(|how| (END, how));
         let started_at = Some(granted_at.plus(1_000));
         AttemptRecord { granted_at, started_at, end, ..ended(number, AttemptEnd::Returned) }
     }
@@ -147,7 +148,8 @@ mod tests {
 
     #[test]
     fn the_parts_of_a_task_without_a_proof_add_up() {
-        let (lost, running) = (ended(1, AttemptEnd::WorkerLost), attempt(2, 4_000, None));
+        let lost = ended(1, AttemptEnd::WorkerLost);
+        let running = attempt(2, 4_000, None);
         let leased = |started_at| {
             let AttemptRecord { attempt, worker, granted_at, .. } = running.clone();
             let incarnation = Incarnation(1);

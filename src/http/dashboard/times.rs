@@ -54,7 +54,8 @@ fn by_circuit(history: &History) -> BTreeMap<&CircuitId, Ended> {
 
 /// The choice of the range, and how many tasks ended in it.
 pub(super) fn throughput(history: &History) -> Html {
-    let (proved, failed) = (history.proofs().count() as u64, history.failures().count() as u64);
+    let proved = history.proofs().count() as u64;
+    let failed = history.failures().count() as u64;
     let proved_at = history.proofs().map(|(ending, _)| ending.at);
     let failed_at = history.failures().map(|(ending, _)| ending.at);
     let recent = history.proofs_of_last_minute();
@@ -114,7 +115,9 @@ pub(super) fn circuit_table(history: &History, own: &[CircuitId]) -> Html {
     let mut circuits: Vec<(&CircuitId, Ended)> = circuits.into_iter().collect();
     let hidden = circuits.len().saturating_sub(ROWS_MAX) as u64;
     // Idle circuits are left out before those with tasks.
-    circuits.sort_by_cached_key(|(id, it)| (it.count() == 0, !is_own(id), Reverse(it.count())));
+    circuits.sort_by_cached_key(|(id, times)| {
+        (times.count() == 0, !is_own(id), Reverse(times.count()))
+    });
     circuits.truncate(ROWS_MAX);
     circuits.sort_by_key(|(id, _)| !is_own(id));
     let charted = circuits.iter().filter(|(_, ended)| !ended.proofs.is_empty()).take(CHARTED_MAX);

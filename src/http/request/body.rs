@@ -8,7 +8,7 @@
 
 use super::Json;
 use super::json::parse;
-use super::party::party_of;
+use super::quota_owner::quota_owner_of;
 use super::zstd;
 use crate::access::{self, Caller};
 use crate::problem::{FieldError, Problem, ProblemCode};
@@ -19,7 +19,7 @@ use bytes::Bytes;
 use futures_util::StreamExt;
 use std::time::Duration;
 use zeroize::{Zeroize as _, Zeroizing};
-use zkpnet_actors::runtime::{JobError, Party, Share, Turn};
+use zkpnet_actors::runtime::{JobError, QuotaOwner, Share, Turn};
 use zkpnet_proof::wipe_stack;
 
 /// Bodies of at least this size are parsed on threads of their own. Parsing a megabyte takes
@@ -28,25 +28,30 @@ const OFFLOAD_FROM_BYTES: usize = 32 << 10;
 /// How long such work may wait for a thread. Its client may have left by then.
 const THREAD_WAIT: Duration = Duration::from_secs(8);
 
-/// A body in memory. It holds a share of [`Limits::body_room`], and a large one a turn.
+/// A body in memory. It holds a share of [`Limits::body_capacity`], and a large one a turn.
 pub struct Received {
     bytes: Vec<u8>,
-    room: Share,
+    capacity: Share,
     /// The size that the body is expected to reach.
     expected: usize,
     turn: Option<Turn>,
 }
 
 impl Received {
-    pub(crate) fn new(limits: &Limits, party: Party, expected: usize) -> Self {
-        Self { bytes: Vec::new(), room: limits.body_room.empty(party), expected, turn: None }
+    pub(crate) fn new(limits: &Limits, quota_owner: QuotaOwner, expected: usize) -> Self {
+        Self {
+            bytes: Vec::new(),
+            capacity: limits.body_capacity.empty(quota_owner),
+            expected,
+            turn: None,
+        }
     }
 
     /// Memory is reserved as bytes arrive. A client could otherwise reserve it with a large
     /// `Content-Length` alone.
     pub(crate) fn append(&mut self, chunk: &[u8]) -> Result<(), Problem> {
         let length = self.bytes.len() + chunk.len();
-        self.room.grow_to(length.saturating_sub(BODY_FREE_BYTES)).map_err(|_| {
+        self.capacity.grow_to(length.saturating_sub(BODY_FREE_BYTES)).map_err(|_| {
             let detail = "too many large requests at once; nothing was stored";
             Problem::new(ProblemCode::Overloaded, detail)
         })?;
@@ -60,14 +65,14 @@ impl Received {
     }
 
     /// Waits for a turn to compute with this body. A large one has its turn already.
-    pub async fn await_turn(&mut self, limits: &Limits, party: Party) {
+    pub async fn await_turn(&mut self, limits: &Limits, quota_owner: QuotaOwner) {
         if self.turn.is_none() {
-            self.turn = limits.precedence.turn_to_compute(party).await;
+            self.turn = limits.precedence.turn_to_compute(quota_owner).await;
         }
     }
 
     pub(crate) fn into_parts(self) -> (Vec<u8>, Share) {
-        (self.bytes, self.room)
+        (self.bytes, self.capacity)
     }
 
     /// Takes the bytes out. Their share of the memory stays reserved while `self` lives.
@@ -109,7 +114,7 @@ pub(crate) async fn read_compressed_body<T: Send + 'static>(
     let mut received = receive(request, payload, limits).await?;
     let encoding = request.headers().get(CONTENT_ENCODING);
     if encoding.is_some_and(|name| name.as_bytes().eq_ignore_ascii_case(b"zstd")) {
-        received = decompressed(received, limits, party_of(request)).await?;
+        received = decompressed(received, limits, quota_owner_of(request)).await?;
         recheck(request)?;
     }
     decode_body(request, received, limits, decode).await
@@ -119,25 +124,25 @@ pub(crate) async fn read_compressed_body<T: Send + 'static>(
 async fn decompressed(
     mut compressed: Received,
     limits: &Limits,
-    party: Party,
+    quota_owner: QuotaOwner,
 ) -> Result<Received, Problem> {
-    compressed.await_turn(limits, party).await;
+    compressed.await_turn(limits, quota_owner).await;
     let bytes_max = limits.body_bytes_max;
-    let mut content = Received::new(limits, party, bytes_max);
+    let mut content = Received::new(limits, quota_owner, bytes_max);
     content.turn = compressed.turn.take();
     let work = move || {
         let body = Zeroizing::new(compressed.take_bytes());
-        let result = zstd::decompress(&body, bytes_max, |piece| content.append(piece));
+        let result = zstd::decompress(&body, bytes_max, |chunk| content.append(chunk));
         if result.is_err() {
             content.bytes.zeroize();
         }
         wipe_stack();
         result.map(|()| content)
     };
-    let content = offload(limits, party, work).await?;
+    let content = offload(limits, quota_owner, work).await?;
     // A large content makes its party busy, as a large body does. A refused one may be large.
     let bytes = content.as_ref().map_or(bytes_max, |content| content.bytes.len());
-    limits.precedence.note(party, bytes as u64);
+    limits.precedence.note(quota_owner, bytes as u64);
     content
 }
 
@@ -163,27 +168,27 @@ async fn decode_body<T: Send + 'static>(
         wipe_stack();
         result
     };
-    offload(limits, party_of(request), run_and_wipe).await?
+    offload(limits, quota_owner_of(request), run_and_wipe).await?
 }
 
 /// Runs work that would delay the other clients of the serving thread, within a party's share of
 /// [`Limits::threads`].
 pub(crate) async fn offload<T: Send + 'static>(
     limits: &Limits,
-    party: Party,
+    quota_owner: QuotaOwner,
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, Problem> {
-    offload_within(limits, party, THREAD_WAIT, work).await
+    offload_within(limits, quota_owner, THREAD_WAIT, work).await
 }
 
 /// Like [`offload`], with another limit for the time until the work starts.
 pub(crate) async fn offload_within<T: Send + 'static>(
     limits: &Limits,
-    party: Party,
+    quota_owner: QuotaOwner,
     wait: Duration,
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, Problem> {
-    let result = limits.threads.acting_for(party).run_soon(wait, work).await;
+    let result = limits.threads.acting_for(quota_owner).run_soon(wait, work).await;
     result.map_err(|error| match error {
         JobError::QueueFull(_) => {
             let detail = "too many costly requests at once; nothing was stored";
@@ -278,15 +283,15 @@ pub async fn receive(
     if expected > limits.body_bytes_max as u64 {
         return Err(too_large(limits));
     }
-    let party = party_of(request);
-    let received = Received::new(limits, party, expected as usize);
+    let quota_owner = quota_owner_of(request);
+    let received = Received::new(limits, quota_owner, expected as usize);
     let announced = content_length(request.headers()).unwrap_or(0);
-    let reading = receive_chunks(payload, received, party, announced, limits);
+    let reading = receive_chunks(payload, received, quota_owner, announced, limits);
     let reading = tokio::time::timeout(limits.request_timeout, reading);
     let mut received = reading.await.unwrap_or_else(|_| {
         Err(Problem::new(ProblemCode::RequestTimeout, "the body did not come in time"))
     })?;
-    received.turn = limits.precedence.turn(party, received.bytes.len() as u64).await;
+    received.turn = limits.precedence.turn(quota_owner, received.bytes.len() as u64).await;
     recheck(request)?;
     Ok(received)
 }
@@ -303,7 +308,7 @@ fn recheck(request: &HttpRequest) -> Result<(), Problem> {
 async fn receive_chunks(
     mut payload: web::Payload,
     mut received: Received,
-    party: Party,
+    quota_owner: QuotaOwner,
     announced: u64,
     limits: &Limits,
 ) -> Result<Received, Problem> {
@@ -313,7 +318,7 @@ async fn receive_chunks(
             return Err(too_large(limits));
         }
         received.append(&chunk)?;
-        limits.precedence.pace(party, announced.max(received.bytes.len() as u64)).await;
+        limits.precedence.pace(quota_owner, announced.max(received.bytes.len() as u64)).await;
     }
     Ok(received)
 }
@@ -330,15 +335,15 @@ mod tests {
     use zkpnet_actors::runtime::Shares;
     use zkpnet_ledger::TenantId;
 
-    const ROOM: usize = 4_000;
+    const CAPACITY: usize = 4_000;
 
     fn limits() -> Limits {
         let limits = Limits::new(1 << 20, Duration::ZERO, Duration::ZERO);
-        Limits { body_room: Shares::with_reserve(ROOM), ..limits }
+        Limits { body_capacity: Shares::with_reserve(CAPACITY), ..limits }
     }
 
     fn body(limits: &Limits, tenant: u64, bytes: usize) -> Option<Received> {
-        let mut received = Received::new(limits, Party::Tenant(TenantId(tenant)), bytes);
+        let mut received = Received::new(limits, QuotaOwner::Tenant(TenantId(tenant)), bytes);
         vec![0; bytes].chunks(100).try_for_each(|chunk| received.append(chunk)).ok()?;
         Some(received)
     }
@@ -346,34 +351,35 @@ mod tests {
     #[test]
     fn a_body_takes_what_it_has_beyond_the_free_bytes_and_no_spare_capacity() {
         let limits = limits();
-        assert!(body(&limits, 1, BODY_FREE_BYTES + ROOM + 1).is_none());
-        let received = body(&limits, 1, BODY_FREE_BYTES + ROOM).unwrap();
-        assert_eq!(received.bytes.capacity(), BODY_FREE_BYTES + ROOM);
+        assert!(body(&limits, 1, BODY_FREE_BYTES + CAPACITY + 1).is_none());
+        let received = body(&limits, 1, BODY_FREE_BYTES + CAPACITY).unwrap();
+        assert_eq!(received.bytes.capacity(), BODY_FREE_BYTES + CAPACITY);
     }
 
     #[tokio::test]
     async fn the_content_of_a_compressed_body_takes_a_share() {
-        let (limits, party) = (limits(), Party::Tenant(TenantId(1)));
+        let limits = limits();
+        let quota_owner = QuotaOwner::Tenant(TenantId(1));
         let content = async |bytes: usize| {
             let level = ruzstd::encoding::CompressionLevel::Fastest;
             let frame = ruzstd::encoding::compress_to_vec(vec![b' '; bytes].as_slice(), level);
-            let mut compressed = Received::new(&limits, party, frame.len());
+            let mut compressed = Received::new(&limits, quota_owner, frame.len());
             compressed.append(&frame).unwrap();
-            decompressed(compressed, &limits, party).await
+            decompressed(compressed, &limits, quota_owner).await
         };
-        let refused = content(BODY_FREE_BYTES + ROOM + 1).await.err().unwrap();
+        let refused = content(BODY_FREE_BYTES + CAPACITY + 1).await.err().unwrap();
         assert_eq!(refused.code, ProblemCode::Overloaded);
-        let held = content(BODY_FREE_BYTES + ROOM).await.unwrap();
-        assert_eq!(held.bytes.len(), BODY_FREE_BYTES + ROOM);
+        let held = content(BODY_FREE_BYTES + CAPACITY).await.unwrap();
+        assert_eq!(held.bytes.len(), BODY_FREE_BYTES + CAPACITY);
         assert!(body(&limits, 1, BODY_FREE_BYTES + 1).is_none());
     }
 
     #[test]
     fn a_tenant_that_has_its_share_leaves_room_for_its_small_bodies_and_for_other_tenants() {
         let limits = limits();
-        let _held = body(&limits, 1, BODY_FREE_BYTES + ROOM).unwrap();
+        let _held = body(&limits, 1, BODY_FREE_BYTES + CAPACITY).unwrap();
         assert!(body(&limits, 1, BODY_FREE_BYTES + 1).is_none());
         assert!(body(&limits, 1, BODY_FREE_BYTES).is_some());
-        assert!(body(&limits, 2, BODY_FREE_BYTES + ROOM / 2).is_some());
+        assert!(body(&limits, 2, BODY_FREE_BYTES + CAPACITY / 2).is_some());
     }
 }

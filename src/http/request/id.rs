@@ -83,7 +83,8 @@ mod tests {
     #[test]
     fn two_parents_are_as_good_as_none() {
         let text = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01";
-        let (name, value) = (HeaderName::from_static(TRACEPARENT), HeaderValue::from_static(text));
+        let name = HeaderName::from_static(TRACEPARENT);
+        let value = HeaderValue::from_static(text);
         let mut headers = HeaderMap::new();
         assert_eq!(brought(&headers), None);
         headers.append(name.clone(), value.clone());

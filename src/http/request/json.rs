@@ -13,7 +13,7 @@ use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::fmt;
 use zeroize::Zeroizing;
-use zkpnet_api::json::{Json, NotWhole, shown_key};
+use zkpnet_api::json::{Incomplete, Json, shown_key};
 use zkpnet_text::{Text, TextError};
 
 /// The most values in one body. This is ten times the most leaves of a tree, so that a tree that is
@@ -161,16 +161,16 @@ impl<'de> Visitor<'de> for Reading<'_> {
     }
 
     fn visit_i64<E>(self, number: i64) -> Result<Json, E> {
-        Ok(u64::try_from(number).map_or(Json::NotWhole(NotWhole::Negative), Json::Whole))
+        Ok(u64::try_from(number).map_or(Json::Incomplete(Incomplete::Negative), Json::Whole))
     }
 
     fn visit_f64<E>(self, number: f64) -> Result<Json, E> {
-        Ok(Json::NotWhole(if number.fract() != 0.0 {
-            NotWhole::Fraction
+        Ok(Json::Incomplete(if number.fract() != 0.0 {
+            Incomplete::Fraction
         } else if number < 0.0 {
-            NotWhole::Negative
+            Incomplete::Negative
         } else {
-            NotWhole::Inexact
+            Incomplete::Inexact
         }))
     }
 

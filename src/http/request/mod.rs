@@ -5,8 +5,8 @@ pub(crate) mod days;
 pub(crate) mod forwarded;
 mod id;
 mod json;
-mod party;
 mod query;
+mod quota_owner;
 #[cfg(test)]
 mod tests;
 mod times;
@@ -20,8 +20,8 @@ pub(super) use body::{
 pub(super) use id::context_of;
 pub use id::{RequestId, TRACEPARENT, span_of};
 pub(super) use json::{parse, parse_verbatim, parse_with_signals, text_of};
-pub(super) use party::{Slots, note_response, party_of, take_slots};
 pub(super) use query::Query;
+pub(super) use quota_owner::{Slots, note_response, quota_owner_of, take_slots};
 pub(super) use times::{parse_rfc3339, rfc3339};
 pub(super) use zkpnet_api::fields::{
     Fields, FromFields, FromJson, array, bytes32_array, in_range, member_path, text, wrong_kind,

@@ -25,11 +25,11 @@ impl Query {
             .into_inner();
         let mut left = BTreeMap::new();
         let is_known = |name: &str| {
-            let is_it = |known: &&str| match known.strip_suffix('*') {
+            let is_wanted = |known: &&str| match known.strip_suffix('*') {
                 Some(beginning) => name.starts_with(beginning),
                 None => name == *known,
             };
-            known.iter().any(is_it)
+            known.iter().any(is_wanted)
         };
         for (name, value) in pairs {
             if !is_known(&name) {

@@ -26,7 +26,8 @@ pub(super) fn decompress(
         Problem::new(ProblemCode::BodyTooLarge, detail)
     };
     let blocks_max = bytes_max / BYTES_PER_BLOCK + 2;
-    let (mut bytes, mut blocks) = (0, 0);
+    let mut bytes = 0;
+    let mut blocks = 0;
     while !body.is_empty() {
         // A decoder that is used again reserves a whole window, even for an empty frame.
         let mut decoder = FrameDecoder::new();
@@ -39,12 +40,12 @@ pub(super) fn decompress(
             }
             let one = BlockDecodingStrategy::UptoBlocks(1);
             decoder.decode_blocks(&mut body, one).map_err(|error| unreadable(&error))?;
-            let piece = Zeroizing::new(decoder.collect().unwrap_or_default());
-            bytes += piece.len();
+            let chunk = Zeroizing::new(decoder.collect().unwrap_or_default());
+            bytes += chunk.len();
             if bytes > bytes_max {
                 return Err(too_large(format!("{bytes_max} bytes when it is decompressed")));
             }
-            append(&piece)?;
+            append(&chunk)?;
         }
     }
     Ok(())
@@ -75,8 +76,8 @@ mod tests {
 
     fn content(body: &[u8]) -> Result<Vec<u8>, Problem> {
         let mut content = Vec::new();
-        decompress(body, LIMIT, |piece| {
-            content.extend_from_slice(piece);
+        decompress(body, LIMIT, |chunk| {
+            content.extend_from_slice(chunk);
             Ok(())
         })?;
         Ok(content)
@@ -124,11 +125,11 @@ mod tests {
 
     #[test]
     fn a_lack_of_memory_ends_the_work() {
-        let mut pieces = 0;
+        let mut chunks = 0;
         let refused = decompress(&runs(17, 8, 128 << 10), LIMIT, |_| {
-            pieces += 1;
+            chunks += 1;
             Err(Problem::new(ProblemCode::Overloaded, "no share"))
         });
-        assert_eq!((refused.unwrap_err().code, pieces), (ProblemCode::Overloaded, 1));
+        assert_eq!((refused.unwrap_err().code, chunks), (ProblemCode::Overloaded, 1));
     }
 }

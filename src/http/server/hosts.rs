@@ -117,7 +117,8 @@ mod tests {
             .peer_addr(format!("{peer}:1234").parse().unwrap())
             .method(method)
             .insert_header((HOST, "192.168.1.7:8080"));
-        let request = headers.iter().fold(request, |request, it| request.insert_header(*it));
+        let request =
+            headers.iter().fold(request, |request, header| request.insert_header(*header));
         request.to_http_request()
     }
 
@@ -191,7 +192,8 @@ mod tests {
 
     #[test]
     fn only_trusted_proxies_may_forward_and_gateways_need_no_entry() {
-        let (name, gateway) = (("host", "zk.example"), (VIA_GATEWAY_HEADER, "192.0.2.1"));
+        let name = ("host", "zk.example");
+        let gateway = (VIA_GATEWAY_HEADER, "192.0.2.1");
         for mark in ["x-forwarded-for", "x-forwarded-host", "forwarded", "via", "x-real-ip"] {
             let mark = (mark, "192.0.2.1");
             assert!(!passes("127.0.0.1", Method::GET, &[mark]), "{mark:?}");

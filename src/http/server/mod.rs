@@ -59,7 +59,7 @@ const KEEP_ALIVE: Duration = Duration::from_secs(75);
 const DISCONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// How often the recorder processes its histograms. Otherwise they grow until a request for
 /// `/metrics` comes.
-const UPKEEP_INTERVAL: Duration = Duration::from_secs(5);
+const MAINTENANCE_INTERVAL: Duration = Duration::from_secs(5);
 
 #[derive(Clone, Debug)]
 pub struct HttpOptions {
@@ -124,7 +124,7 @@ pub struct RunningServer {
     addr: SocketAddr,
     handle: ServerHandle,
     ended: tokio::task::JoinHandle<io::Result<()>>,
-    upkeep: tokio::task::AbortHandle,
+    maintenance: tokio::task::AbortHandle,
     /// The name of a loop that has panicked.
     panicked: mpsc::Receiver<&'static str>,
 }
@@ -172,11 +172,11 @@ pub fn serve(
     let (addr, server) = bind(options, limits, routes, &panics).map_err(|source| {
         HttpError::Bind { host: options.host.clone(), port: options.port, source }
     })?;
-    let upkeep = report_panic("metrics upkeep", keep_up(metrics.clone()), panics);
-    let upkeep = tokio::spawn(upkeep).abort_handle();
+    let maintenance = report_panic("metrics upkeep", keep_up(metrics.clone()), panics);
+    let maintenance = tokio::spawn(maintenance).abort_handle();
     let handle = server.handle();
     tracing::info!(%addr, "serving HTTP");
-    Ok(RunningServer { addr, handle, ended: tokio::spawn(server), upkeep, panicked })
+    Ok(RunningServer { addr, handle, ended: tokio::spawn(server), maintenance, panicked })
 }
 
 fn bind(
@@ -293,12 +293,13 @@ impl Connections {
                 data.insert(stream.connection());
             })
             .h1(map_config(app, |()| AppConfig::default()));
-        let (places, sweep) = ConnectionSlots::open(self.connections_max);
+        let (slots, sweep) = ConnectionSlots::open(self.connections_max);
         actix_rt::spawn(report_panic("connection sweep", sweep, self.panics.clone()));
         actix_rt::spawn(LivenessProbes::global().respond_for_thread("HTTP worker"));
-        let (tls, closing) = (self.tls.clone(), self.closing.clone());
+        let tls = self.tls.clone();
+        let closing = self.closing.clone();
         let guard = fn_service(move |io: TcpStream| {
-            accept(io, Rc::clone(&places), tls.clone(), closing.clone())
+            accept(io, Rc::clone(&slots), tls.clone(), closing.clone())
         });
         guard.and_then(http)
     }
@@ -307,14 +308,14 @@ impl Connections {
 /// Assigns a slot to a new connection, and completes its TLS handshake if the port serves HTTPS.
 async fn accept(
     io: TcpStream,
-    places: Rc<ConnectionSlots>,
+    slots: Rc<ConnectionSlots>,
     tls: Option<TlsMaterial>,
     closing: GracefulShutdownSignal,
 ) -> Result<(LimitedStream, Option<SocketAddr>), DispatchError> {
     let peer = io.peer_addr().ok();
-    let Some(tls) = tls else { return Ok((LimitedStream::new(io, &places), peer)) };
+    let Some(tls) = tls else { return Ok((LimitedStream::new(io, &slots), peer)) };
     let secured = tokio::select! {
-        secured = LimitedStream::secured(io, &places, tls) => secured,
+        secured = LimitedStream::secured(io, &slots, tls) => secured,
         () = closing.notified() => Err(io::ErrorKind::ConnectionAborted.into()),
     };
     match secured {
@@ -327,7 +328,7 @@ async fn accept(
 }
 
 async fn keep_up(metrics: PrometheusHandle) {
-    let mut ticks = tokio::time::interval(UPKEEP_INTERVAL);
+    let mut ticks = tokio::time::interval(MAINTENANCE_INTERVAL);
     loop {
         ticks.tick().await;
         metrics.run_upkeep();
@@ -373,7 +374,7 @@ impl RunningServer {
     /// Fails if the server had already ended with an error.
     pub async fn stop(self) -> io::Result<()> {
         self.handle.stop(true).await;
-        self.upkeep.abort();
+        self.maintenance.abort();
         self.ended.await.unwrap_or_else(|error| Err(io::Error::other(error)))
     }
 }

@@ -79,19 +79,19 @@ pub(super) async fn observe<B: MessageBody + 'static>(
             if let Some(author) = &author {
                 request.extensions_mut().insert(author.clone());
             }
-            let answer = on_behalf_of(author, seen.answer(request, next));
-            let answer = Serving::attend(connection.as_ref(), is_read, answer).await;
-            let Some(answer) = answer else { return Err(seen.abandoned()) };
+            let reply = on_behalf_of(author, seen.answer(request, next));
+            let reply = Serving::attend(connection.as_ref(), is_read, reply).await;
+            let Some(reply) = reply else { return Err(seen.abandoned()) };
             match (state, caller) {
                 (Some(state), Some(caller)) if is_read => {
-                    access::recheck(&state, caller).and(answer)
+                    access::recheck(&state, caller).and(reply)
                 }
                 (Some(state), Some(caller))
-                    if !answer.as_ref().is_ok_and(|it| it.status().is_success()) =>
+                    if !reply.as_ref().is_ok_and(|response| response.status().is_success()) =>
                 {
-                    access::check_tenant(&state, caller).and(answer)
+                    access::check_tenant(&state, caller).and(reply)
                 }
-                _ => answer,
+                _ => reply,
             }
         }
         Err(problem) => Err(problem),
@@ -258,7 +258,7 @@ impl Seen {
         let serving =
             AssertUnwindSafe(tokio::time::timeout(limit, next.call(request))).catch_unwind();
         match serving.await {
-            Ok(Ok(Ok(answer))) => Ok(self.finish(answer.map_into_boxed_body())),
+            Ok(Ok(Ok(response))) => Ok(self.finish(response.map_into_boxed_body())),
             Ok(Ok(Err(error))) => Err(self.problem_of(&error)),
             Ok(Err(_)) => Err(self.out_of_time()),
             Err(_) => Err(Problem::internal("a handler panicked")),
@@ -266,26 +266,26 @@ impl Seen {
     }
 
     /// Adds the common headers to an answer. An error also gets the request's id and path.
-    fn finish(&self, answer: ServiceResponse<BoxBody>) -> ServiceResponse<BoxBody> {
-        let problem = answer.response().error().map(|error| self.problem_of(error));
-        let mut answer = match problem {
+    fn finish(&self, response: ServiceResponse<BoxBody>) -> ServiceResponse<BoxBody> {
+        let problem = response.response().error().map(|error| self.problem_of(error));
+        let mut response = match problem {
             Some(problem) => {
                 let problem = problem.with_context(&self.context);
-                let (request, _) = answer.into_parts();
+                let (request, _) = response.into_parts();
                 ServiceResponse::from_err(problem, request)
             }
-            None => answer,
+            None => response,
         };
-        let limit = answer.request().extensions().get::<RateLimit>().copied();
+        let limit = response.request().extensions().get::<RateLimit>().copied();
         for (name, value) in limit.iter().flat_map(rate_limit::headers) {
-            answer.headers_mut().insert(name, value);
+            response.headers_mut().insert(name, value);
         }
-        self.common_headers(answer.headers_mut());
-        prefix_location(&mut answer);
+        self.common_headers(response.headers_mut());
+        prefix_location(&mut response);
         if self.is_over_https {
-            browser::secure_login(answer.headers_mut());
+            browser::secure_login(response.headers_mut());
         }
-        answer
+        response
     }
 
     /// Records the result, and gives it to the server. The log and the metrics have the real status
@@ -295,8 +295,8 @@ impl Seen {
         result: Result<ServiceResponse<BoxBody>, Problem>,
         connection: Option<Serving>,
     ) -> Result<ServiceResponse<BoxBody>, Error> {
-        let mut answer = match result {
-            Ok(answer) => answer,
+        let mut response = match result {
+            Ok(response) => response,
             Err(problem) => {
                 let problem = problem.with_context(&self.context);
                 self.record(problem.status().as_u16(), Some(&problem), Answerer::Middleware);
@@ -307,19 +307,19 @@ impl Seen {
                 return Err(problem.into());
             }
         };
-        note_response(&answer, &self.route);
+        note_response(&response, &self.route);
         let problem =
-            answer.response().error().and_then(|error| error.as_error::<Problem>()).cloned();
+            response.response().error().and_then(|error| error.as_error::<Problem>()).cloned();
         // A gateway attaches the problem of the coordinator whose response it passes on.
-        let problem = problem.or_else(|| answer.response().extensions().get().cloned());
-        self.record(answer.status().as_u16(), problem.as_ref(), Answerer::Handler);
-        if self.is_event_source && event_source::is_temporary(answer.status()) {
-            let (request, refusal) = answer.into_parts();
-            answer = ServiceResponse::new(request, event_source::come_again(refusal));
+        let problem = problem.or_else(|| response.response().extensions().get().cloned());
+        self.record(response.status().as_u16(), problem.as_ref(), Answerer::Handler);
+        if self.is_event_source && event_source::is_temporary(response.status()) {
+            let (request, refusal) = response.into_parts();
+            response = ServiceResponse::new(request, event_source::come_again(refusal));
         }
         Ok(match connection {
-            Some(connection) => answer.map_body(|head, body| connection.until_sent(head, body)),
-            None => answer,
+            Some(connection) => response.map_body(|head, body| connection.until_sent(head, body)),
+            None => response,
         })
     }
 
@@ -408,8 +408,9 @@ impl Seen {
     }
 
     fn tell_span(&mut self, status: u16) {
-        let (method, route, id) =
-            (method_label(&self.method), &self.route, &self.context.request_id);
+        let method = method_label(&self.method);
+        let route = &self.route;
+        let id = &self.context.request_id;
         self.span.tell_text("http.request.method", method);
         self.span.tell_text("http.route", route);
         self.span.tell_text("zkpnet.request_id", id);

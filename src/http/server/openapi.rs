@@ -100,7 +100,7 @@ use utoipa::{Modify, OpenApi};
         versions::history,
         versions::roll_back,
         backup::take,
-        files::census,
+        files::replica_report,
         files::accept_loss,
         workers::list,
         health::health,
@@ -139,7 +139,9 @@ impl Modify for ErrorFormat {
         let operations = api.paths.paths.values_mut().flat_map(|path| {
             [&mut path.get, &mut path.post, &mut path.put, &mut path.patch, &mut path.delete]
         });
-        for (status, response) in operations.flatten().flat_map(|it| &mut it.responses.responses) {
+        for (status, response) in
+            operations.flatten().flat_map(|operation| &mut operation.responses.responses)
+        {
             if let RefOr::T(response) = response
                 && status.as_str() >= "400"
             {

@@ -71,9 +71,9 @@ pub(super) fn check(request: &ServiceRequest, route: &str) -> Result<(), Problem
 
 impl Operation {
     fn new(json: &Value) -> Self {
-        let names = |place: &str| {
+        let names = |position: &str| {
             let all = json["parameters"].as_array().into_iter().flatten();
-            let own = all.filter(|parameter| parameter["in"] == place);
+            let own = all.filter(|parameter| parameter["in"] == position);
             let names = own.filter_map(|parameter| parameter["name"].as_str());
             names.map(|name| name.replace(".NAME", ".*")).collect()
         };

@@ -54,7 +54,7 @@ pub(super) fn configure(config: &mut web::ServiceConfig) {
         )
         .service(get("/api/v1/cluster", cluster::get))
         .service(get("/api/v1/cluster/backup", backup::take))
-        .service(get("/api/v1/cluster/files", files::census))
+        .service(get("/api/v1/cluster/files", files::replica_report))
         .service(post("/api/v1/cluster/files/accept-loss", files::accept_loss))
         .service(post("/api/v1/cluster/replace-key", replace_key::replace))
         .service(post("/api/v1/cluster/{action}", cluster::change))

@@ -46,10 +46,13 @@ impl Served {
             request_timeout,
             shutdown_grace: Duration::from_secs(1),
         };
-        let (seen, release) = (Arc::new(AtomicUsize::new(0)), Arc::new(Semaphore::new(0)));
-        let (of_routes, gate) = (Arc::clone(&seen), Arc::clone(&release));
+        let seen = Arc::new(AtomicUsize::new(0));
+        let release = Arc::new(Semaphore::new(0));
+        let of_routes = Arc::clone(&seen);
+        let gate = Arc::clone(&release);
         let routes = move |config: &mut web::ServiceConfig| {
-            let (waits, reads) = (Arc::clone(&of_routes), Arc::clone(&of_routes));
+            let waits = Arc::clone(&of_routes);
+            let reads = Arc::clone(&of_routes);
             let gate = Arc::clone(&gate);
             let wait = move || {
                 waits.fetch_add(1, Ordering::SeqCst);
@@ -104,12 +107,13 @@ fn request(path: &str) -> String {
 
 /// Reads until this many answers are complete or the connection ends.
 async fn answers(stream: &mut TcpStream, count: usize) -> String {
-    let (mut text, mut piece) = (String::new(), vec![0; 65536]);
+    let mut text = String::new();
+    let mut chunk = vec![0; 65536];
     let read = async {
         while !is_whole(&text, count) {
-            match stream.read(&mut piece).await {
+            match stream.read(&mut chunk).await {
                 Ok(0) | Err(_) => break,
-                Ok(read) => text.push_str(std::str::from_utf8(&piece[..read]).unwrap()),
+                Ok(read) => text.push_str(std::str::from_utf8(&chunk[..read]).unwrap()),
             }
         }
     };
@@ -134,7 +138,8 @@ async fn requests_that_are_sent_at_once_are_answered_in_order() {
     let served = Served::start(16);
     let mut text = String::new();
     for i in 0..100 {
-        let (sized, chunked) = (format!("\r\n\r\nsized {i}"), format!("0\r\n\r\nchunked {i}"));
+        let sized = format!("\r\n\r\nsized {i}");
+        let chunked = format!("0\r\n\r\nchunked {i}");
         text.push_str("\r\n");
         text.push_str(&request("/livez"));
         text.push_str(&format!(
@@ -155,18 +160,18 @@ async fn requests_that_are_sent_at_once_are_answered_in_order() {
     let (mut reader, mut writer) = served.connect().await.into_split();
     let writing = tokio::spawn(async move {
         // The requests are sent in pieces that end at any position.
-        for piece in text.as_bytes().chunks(97) {
-            writer.write_all(piece).await.unwrap();
+        for chunk in text.as_bytes().chunks(97) {
+            writer.write_all(chunk).await.unwrap();
             tokio::task::yield_now().await;
         }
         writer
     });
     let mut told = Vec::new();
-    let mut piece = vec![0; 65536];
+    let mut chunk = vec![0; 65536];
     while !is_whole(std::str::from_utf8(&told).unwrap(), 400) {
-        let read = timeout(LIMIT, reader.read(&mut piece)).await.unwrap().unwrap();
+        let read = timeout(LIMIT, reader.read(&mut chunk)).await.unwrap().unwrap();
         assert!(read > 0, "closed after {}", String::from_utf8_lossy(&told));
-        told.extend_from_slice(&piece[..read]);
+        told.extend_from_slice(&chunk[..read]);
     }
     drop(writing.await.unwrap());
     let told = String::from_utf8(told).unwrap();
@@ -207,9 +212,9 @@ async fn a_client_that_reads_no_answer_has_one_request_served() {
     assert_eq!(served.seen.load(Ordering::SeqCst), 1);
     // After the client reads, it gets the next answer.
     let reading = async {
-        let mut piece = vec![0; 1 << 20];
+        let mut chunk = vec![0; 1 << 20];
         while served.seen.load(Ordering::SeqCst) == 1 {
-            assert!(silent.read(&mut piece).await.unwrap() > 0);
+            assert!(silent.read(&mut chunk).await.unwrap() > 0);
         }
     };
     timeout(LIMIT, reading).await.unwrap();
@@ -300,7 +305,8 @@ async fn a_server_that_stops_lets_requests_finish_and_does_not_wait_for_idle_con
     let mut busy = served.connect().await;
     busy.write_all(request("/wait").as_bytes()).await.unwrap();
     served.until_seen(1).await;
-    let (release, server) = (Arc::clone(&served.release), served.server);
+    let release = Arc::clone(&served.release);
+    let server = served.server;
     let stopping = tokio::spawn(server.stop());
     assert_eq!(answers(&mut idle, 1).await, "");
     release.add_permits(1);

@@ -51,7 +51,9 @@ fn worker(number: u64) -> WorkerId {
 impl World {
     fn new(workers: u64) -> Self {
         let now = UnixMillis(1_700_000_000_000);
-        let (ledger, fleet, running) = (Ledger::default(), Vec::new(), VecDeque::new());
+        let ledger = Ledger::default();
+        let fleet = Vec::new();
+        let running = VecDeque::new();
         let mut world = Self { ledger, fleet, index: 0, ids: 0, now, running };
         world.apply(&Command::RaiseRules { to: RulesVersion::NEWEST });
         world.keep(u64::MAX);
@@ -145,7 +147,8 @@ impl World {
     fn lease(&mut self, placements: Vec<Placement>) {
         for placement in placements {
             let Placement { task, attempt, worker, incarnation } = placement;
-            let (term, at) = (TERM, self.now);
+            let term = TERM;
+            let at = self.now;
             let grant = worker.clone();
             self.apply(&Command::GrantLease {
                 term,
@@ -171,7 +174,8 @@ impl World {
                 proving_ms: 1_000,
                 verifying_ms: 1,
             });
-            let (attempt, at) = (Attempt(1), self.now);
+            let attempt = Attempt(1);
+            let at = self.now;
             self.apply(&Command::CompleteTask { task, attempt, worker, result, at });
             self.submit();
         }
@@ -258,10 +262,13 @@ fn rounds(world: &mut World, tasks: u64) -> Measurements {
     let finished_bytes = (bytes_in_use() - before) / (rounds * ROUND) as usize;
     world.keep(rounds * ROUND);
     let busy = repeated(|| {
-        let (fleet, now) = (&world.fleet, world.now);
+        let fleet = &world.fleet;
+        let now = world.now;
         (world.place(), world.ledger.recall(fleet, now), world.ledger.has_vacancy(fleet, now))
     });
-    let (mut completing, mut placing, mut leasing) = (0.0, 0.0, 0.0);
+    let mut completing = 0.0;
+    let mut placing = 0.0;
+    let mut leasing = 0.0;
     for round in 0..rounds {
         completing += each(rounds * ROUND, || world.complete());
         let placements = world.place();
@@ -282,7 +289,9 @@ fn rounds(world: &mut World, tasks: u64) -> Measurements {
 }
 
 fn recovery(world: World) -> Measurements {
-    let (mut frames, mut records, mut restored) = (Vec::new(), Vec::new(), Ledger::default());
+    let mut frames = Vec::new();
+    let mut records = Vec::new();
+    let mut restored = Ledger::default();
     let ledger = world.ledger;
     let count = ledger.records().count() as u64;
     let encoding = each(1, || {

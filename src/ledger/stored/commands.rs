@@ -101,7 +101,9 @@ impl LogCommand {
             Command::Submit(groups) => groups.iter_mut().flatten().for_each(|new| {
                 new.idempotency_key = new.idempotency_key.as_ref().map(IdempotencyKey::hashed);
             }),
-            Command::Report(report) if !rules.records_gpu_time() => report.effort.gpu_us = 0,
+            Command::Report(report) if !rules.records_gpu_time() => {
+                report.resource_usage.gpu_us = 0
+            }
             _ => {}
         }
         Self::Current(command)
@@ -178,7 +180,8 @@ impl Ledger {
             LogCommand::Current(Command::FailAttempt { task, attempt, worker, cause, at })
                 if cause.kind == FailureKind::InputUnreadable =>
             {
-                let (worker, cause) = (worker.clone(), cause_from_old(cause.clone()));
+                let worker = worker.clone();
+                let cause = cause_from_old(cause.clone());
                 let fail =
                     Command::FailAttempt { task: *task, attempt: *attempt, worker, cause, at: *at };
                 self.execute(term, &fail, effects)

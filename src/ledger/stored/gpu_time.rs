@@ -37,14 +37,14 @@ pub(super) trait HasGpuTime: Numbered {
 impl HasGpuTime for Command {
     fn gpu_us(&self) -> u64 {
         match self {
-            Self::Report(report) => report.effort.gpu_us,
+            Self::Report(report) => report.resource_usage.gpu_us,
             _ => 0,
         }
     }
 
     fn gpu_us_mut(&mut self) -> Option<&mut u64> {
         match self {
-            Self::Report(report) => Some(&mut report.effort.gpu_us),
+            Self::Report(report) => Some(&mut report.resource_usage.gpu_us),
             _ => None,
         }
     }

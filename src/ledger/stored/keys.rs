@@ -56,7 +56,7 @@ pub(super) fn of_record(key: &RecordKey) -> Vec<u8> {
         RecordKey::CircuitOfKey(id) => (22, id.0.to_be_bytes().into()),
         RecordKey::Revision(id, number) => (REVISION, numbered(id, *number)),
         RecordKey::VersionName(id, after) => (30, numbered(id, *after)),
-        RecordKey::WithdrawnKey(place) => (31, place.0.into()),
+        RecordKey::WithdrawnKey(index) => (31, index.0.into()),
         RecordKey::Usage(key) => {
             let numbers = [key.day.0, key.tenant.0].map(u64::to_be_bytes).concat();
             let circuit = key.circuit.as_ref().map_or("", |circuit| circuit.as_str());

@@ -112,7 +112,8 @@ impl Ledger {
     }
 
     fn submit_alone(&mut self, old: &OldNewTask, effects: &mut Effects) -> Decision {
-        let (new, has_cache) = (self.new_task(old), !self.rules.has_no_request_cache());
+        let new = self.new_task(old);
+        let has_cache = !self.rules.has_no_request_cache();
         let group = std::slice::from_ref(&new);
         check_group(group, self.rules)?;
         let is_same = |task: &Task| match has_cache {
@@ -215,7 +216,8 @@ impl Ledger {
         require(self.rules.records_blobs())?;
         self.advance_now(first.at);
         let is_new = self.task(first.id).or_else(|| self.task_of_key(first)).is_none();
-        let (group, of_new) = (self.new_tasks(all, &[]), inputs.iter().filter(|_| is_new));
+        let group = self.new_tasks(all, &[]);
+        let of_new = inputs.iter().filter(|_| is_new);
         let taken = self.staged_inputs(first.tenant, &Vec::from_iter(&group), of_new)?;
         let reply = match all.len() == 1 && labels.is_empty() {
             true => self.submit_alone(first, effects)?,
@@ -294,8 +296,8 @@ impl Ledger {
         if self.rules.has_no_old_workers() {
             return false;
         }
-        let (id, lacks) =
-            (&task.circuit, |name| worker.circuits.iter().all(|own| own.as_str() != name));
+        let id = &task.circuit;
+        let lacks = |name| worker.circuits.iter().all(|own| own.as_str() != name);
         let is_as_shipped = self.blobs.has_streamed_input(id)
             || self.versions_in_use(id).any(|version| version.needs_newer_worker);
         let lacks_names = || self.circuit_of(task).is_some_and(|circuit| circuit.symbols.is_none());

@@ -57,7 +57,7 @@ pub(super) struct OldTask {
 impl OldRecord {
     pub(super) fn of_task(mut task: Task, request: Request) -> Self {
         convert_causes(&mut task, cause_to_old);
-        let is_cached = |place| place > 0 || request.is_first_key_cached;
+        let is_cached = |position| position > 0 || request.is_first_key_cached;
         let keys = task.idempotency_keys.into_iter().enumerate();
         let old = Box::new(OldTask {
             id: task.id,
@@ -66,7 +66,7 @@ impl OldRecord {
             circuit: task.circuit,
             public_inputs: task.public_inputs,
             fingerprint: task.program.unwrap_or(request.hash),
-            idempotency_keys: keys.map(|(place, key)| (key, is_cached(place))).collect(),
+            idempotency_keys: keys.map(|(position, key)| (key, is_cached(position))).collect(),
             summary: task.summary,
             priority: task.priority,
             created_at: task.created_at,

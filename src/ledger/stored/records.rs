@@ -41,7 +41,7 @@ numbered! {
     [23] Unmeasured(attempt),
     [30] Revision(revision),
     [31] VersionName(circuit, after, name),
-    [32] WithdrawnKey(place),
+    [32] WithdrawnKey(position),
     [26] Audit(entry),
     [27] KnownMember(number, member),
     [34] WebhookFilter(tenant, webhook, filter),
@@ -161,7 +161,8 @@ impl Ledger {
         mut touched: BTreeSet<RecordKey>,
         before: RulesVersion,
     ) -> impl Iterator<Item = (Vec<u8>, Option<StoredRecord>)> + '_ {
-        let (was_old, is_old) = (!before.has_one_task_record(), !self.rules.has_one_task_record());
+        let was_old = !before.has_one_task_record();
+        let is_old = !self.rules.has_one_task_record();
         let converts = self.converts_records(before);
         if converts {
             touched
@@ -199,8 +200,10 @@ impl Ledger {
 
     /// Not generic, so that it is compiled with this crate's settings.
     fn from_stream(stored: &mut dyn Iterator<Item = StoredRecord>) -> Result<Self, RestoreError> {
-        let (mut ledger, mut has_meta) = (Self::default(), false);
-        let (mut has_parts, mut before_their_tasks) = (false, Vec::new());
+        let mut ledger = Self::default();
+        let mut has_meta = false;
+        let mut has_parts = false;
+        let mut before_their_tasks = Vec::new();
         for record in stored {
             let (task, request) = match record.0 {
                 Layout::Old(OldRecord::Task(task)) => task.into_task(None),

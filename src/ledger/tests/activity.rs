@@ -5,11 +5,13 @@ use super::*;
 #[test]
 fn an_overview_has_the_latest_ends_and_the_queue_of_one_tenant() {
     let mut world = World::with_worker(4);
-    let (own, other) = (TenantId::DEFAULT, TenantId(7));
+    let own = TenantId::DEFAULT;
+    let other = TenantId(7);
     world.completed();
     world.live(10_000);
     let since = world.now;
-    let (completed, cancelled) = (world.unread_as(own), world.submit());
+    let completed = world.unread_as(own);
+    let cancelled = world.submit();
     world.cancel(cancelled);
     world.completed_as(other);
     let waiting: Vec<TaskId> = (0..3).map(|_| world.submit()).collect();
@@ -39,19 +41,22 @@ fn thousands_of_ended_tasks_are_read_in_pieces_without_gaps() {
         .map(|_| {
             let id = world.fresh_id();
             let new = world.new_task(id);
-            let (task, tenant, at) = (new.id, new.tenant, world.now);
+            let task = new.id;
+            let tenant = new.tenant;
+            let at = world.now;
             world.apply_unchecked(&Command::Submit(vec![vec![new]]));
             world.apply_unchecked(&Command::CancelTask { tenant, task, at });
             world.now(1);
             task
         })
         .collect();
-    let (mut read, mut until) = (Vec::new(), world.now);
+    let mut read = Vec::new();
+    let mut until = world.now;
     while until > since {
-        let (piece, complete_since) =
+        let (chunk, complete_since) =
             world.ledger.ended_between(Some(TenantId::DEFAULT), since, until);
-        assert!(piece.len() <= 1_000 && complete_since < until, "{} tasks", piece.len());
-        read.extend(piece.into_iter().map(|task| task.id));
+        assert!(chunk.len() <= 1_000 && complete_since < until, "{} tasks", chunk.len());
+        read.extend(chunk.into_iter().map(|task| task.id));
         until = complete_since;
     }
     expected.sort_unstable();

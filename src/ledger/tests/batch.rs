@@ -140,7 +140,8 @@ fn labels_belong_to_what_an_idempotency_key_compares() {
 #[test]
 fn labels_are_deleted_with_their_task_and_survive_a_restore() {
     let mut world = World::with_worker(1);
-    let (old, new) = (world.labelled(&[("a", "b")]), world.labelled(&[("a", "b"), ("c", "d")]));
+    let old = world.labelled(&[("a", "b")]);
+    let new = world.labelled(&[("a", "b"), ("c", "d")]);
     world.cancel(old);
     let restored = world.restored().unwrap();
     assert_eq!(restored, world.ledger);
@@ -175,7 +176,8 @@ fn a_list_finds_tasks_by_labels_and_time() {
     let until = |at| Some(START.plus(at));
     assert_eq!(world.found(TaskFilter { until: until(10), ..TaskFilter::default() }), [first]);
     assert_eq!(world.found(TaskFilter { until: until(0), ..TaskFilter::default() }), []);
-    let (since, until) = (until(1), until(20));
+    let since = until(1);
+    let until = until(20);
     assert_eq!(world.found(TaskFilter { since, until, ..TaskFilter::default() }), [second]);
     assert_eq!(world.found(TaskFilter { since, until, ..with(&[("env", "prod")]) }), [second]);
     let page = world.ledger.list(TenantId::DEFAULT, &with(&[("env", "prod")]), None, 1);

@@ -42,7 +42,8 @@ impl World {
     ) -> Ruling {
         self.done(self.grant_command(task, worker.clone(), 1));
         let ruling = self.ledger.ruling(self.task(task), &worker, evidence, fleet);
-        let (attempt, at) = (self.task(task).latest_attempt, self.now);
+        let attempt = self.task(task).latest_attempt;
+        let at = self.now;
         let cause = FailureCause::new(evidence.kind, "because");
         self.done(match ruling {
             Ruling::FailAttempt => Command::FailAttempt { task, attempt, worker, cause, at },
@@ -135,14 +136,16 @@ fn a_worker_is_alone_if_the_other_is_paused_or_leaves_or_cannot_take_the_circuit
 #[test]
 fn a_repeated_verdict_costs_no_attempt_while_another_worker_is_expected() {
     let (mut world, task) = World::with_two_workers();
-    let (fleet, evidence) = (world.fleet(), credible(WitnessUnsatisfied));
+    let fleet = world.fleet();
+    let evidence = credible(WitnessUnsatisfied);
     world.judge(task, worker(), evidence, &fleet);
     for _ in 0..10 {
         assert_eq!(world.judge(task, worker(), evidence, &fleet), Ruling::ReturnLease);
         world.now(60_000);
     }
     world.done(world.grant_command(task, other(), 1));
-    let (attempt, result) = (world.task(task).latest_attempt, world.proof(1));
+    let attempt = world.task(task).latest_attempt;
+    let result = world.proof(1);
     world.done(Command::CompleteTask { task, attempt, worker: other(), result, at: world.now });
     let excuses = |is_checked| -> Vec<_> {
         let excuses = world.task(task).excuses(is_checked);
@@ -155,7 +158,8 @@ fn a_repeated_verdict_costs_no_attempt_while_another_worker_is_expected() {
 #[test]
 fn a_verdict_does_not_wait_for_a_worker_that_keeps_returning_the_task() {
     let (mut world, task) = World::with_two_workers();
-    let (fleet, evidence) = (world.fleet(), credible(CircuitUnusable));
+    let fleet = world.fleet();
+    let evidence = credible(CircuitUnusable);
     for expected in [Ruling::FailAttempt, Ruling::ReturnLease] {
         assert_eq!(world.judge(task, worker(), evidence, &fleet), expected);
         world.now(60_000);
@@ -191,7 +195,8 @@ fn earlier_rules_wait_after_a_verdict_and_accept_no_lone_one() {
     let state = &world.task(task).state;
     assert!(matches!(state, TaskState::Pending { not_before } if *not_before > world.now));
     world.now(60_000);
-    let (attempt, cause) = (world.grant(task), FailureCause::new(WitnessUnsatisfied, "because"));
+    let attempt = world.grant(task);
+    let cause = FailureCause::new(WitnessUnsatisfied, "because");
     let lone = Command::FailTask { task, attempt, worker: worker(), cause, at: world.now };
     assert!(matches!(world.apply(lone).reply, Err(Rejection::Malformed(_))));
 }

@@ -26,7 +26,8 @@ fn stage(world: &mut World, staged: Staging) -> Result<Reply, Rejection> {
 }
 
 fn needs(world: &World) -> BTreeMap<Digest, Need> {
-    let mut all: Vec<_> = world.ledger.needed_blobs().map(|it| (it.id.digest, it.need)).collect();
+    let mut all: Vec<_> =
+        world.ledger.needed_blobs().map(|blob| (blob.id.digest, blob.need)).collect();
     all.sort();
     all.into_iter().collect()
 }
@@ -99,14 +100,15 @@ fn a_release_that_overtakes_its_submission_leaves_no_task_without_an_input() {
 
 #[test]
 fn a_repeated_submission_gets_the_first_task_and_releases_its_own_input() {
-    let (mut world, second) = (with_circuit(), Digest([91; 32]));
+    let mut world = with_circuit();
+    let second = Digest([91; 32]);
     stage(&mut world, staging(Purpose::Input, INPUT, 100)).unwrap();
     let first = submit(&mut world, INPUT, Some("once")).unwrap();
     let again = submission(&mut world, Some("once"));
     assert_eq!(world.ledger.repetition(&[again]), Some(Ok(vec![first])));
     stage(&mut world, staging(Purpose::Input, second, 100)).unwrap();
     assert_eq!(submit(&mut world, second, Some("once")), Ok(first));
-    assert_eq!([INPUT, second].map(|it| need(&world, it)), [Some(Need::Required), None]);
+    assert_eq!([INPUT, second].map(|digest| need(&world, digest)), [Some(Need::Required), None]);
 }
 
 #[test]
@@ -172,12 +174,15 @@ fn inputs_of_failed_tasks_leave_half_of_the_room() {
         submit(&mut world, input, None).unwrap();
         world.live(1_000);
     }
-    assert_eq!(inputs.map(|it| need(&world, it)), [None, Some(Need::Spare), Some(Need::Spare)]);
+    assert_eq!(
+        inputs.map(|digest| need(&world, digest)),
+        [None, Some(Need::Spare), Some(Need::Spare)]
+    );
     stage(&mut world, Staging { is_streamed: true, ..staging(Purpose::Input, INPUT, 3_700) })
         .unwrap();
     submit(&mut world, INPUT, None).unwrap();
     world.live(1_000);
-    let left = [inputs[1], inputs[2], INPUT].map(|it| need(&world, it).is_some());
+    let left = [inputs[1], inputs[2], INPUT].map(|digest| need(&world, digest).is_some());
     assert_eq!(left, [false, true, true], "a streamed one may be larger");
 }
 
@@ -213,8 +218,10 @@ fn a_streamed_input_counts_for_its_tenant() {
 #[test]
 fn one_total_counts_uploads_files_keys_and_inputs_once() {
     let mut world = World::new();
-    let (tenant, key) = (TenantId::DEFAULT, user_key().proving_key);
-    let files: BTreeMap<_, _> = user_circuit().files().map(|it| (it.digest, it.bytes)).collect();
+    let tenant = TenantId::DEFAULT;
+    let key = user_key().proving_key;
+    let files: BTreeMap<_, _> =
+        user_circuit().files().map(|file| (file.digest, file.bytes)).collect();
     let bytes = files.values().sum::<u64>() + 700;
     let quota = Quota { stored_bytes_max: Some(bytes + 110), ..Quota::default() };
     world.done(Command::SetQuota { tenant, quota });
@@ -224,7 +231,8 @@ fn one_total_counts_uploads_files_keys_and_inputs_once() {
         stage(&mut world, staging(Purpose::Uploaded, digest, bytes)).unwrap();
     }
     assert_eq!(world.ledger.stored_bytes(tenant), bytes);
-    let (circuit, key) = (Box::new(user_circuit()), Some(Box::new(user_key())));
+    let circuit = Box::new(user_circuit());
+    let key = Some(Box::new(user_key()));
     world.done(add_circuit(circuit, key));
     assert_eq!(world.ledger.stored_bytes(tenant), bytes);
     assert!(world.ledger.has_uploaded(tenant, user_key().proving_key));
@@ -249,7 +257,8 @@ fn one_total_counts_uploads_files_keys_and_inputs_once() {
 
 #[test]
 fn an_accepted_loss_fails_only_the_tasks_that_need_the_blob() {
-    let (mut world, other) = (with_circuit(), Digest([91; 32]));
+    let mut world = with_circuit();
+    let other = Digest([91; 32]);
     let [first, second] = [INPUT, other].map(|input| {
         stage(&mut world, staging(Purpose::Input, input, 100)).unwrap();
         submit(&mut world, input, None).unwrap()
@@ -260,13 +269,17 @@ fn an_accepted_loss_fails_only_the_tasks_that_need_the_blob() {
     lose(&mut world, INPUT);
     let statuses = |world: &World| [first, second].map(|task| world.task(task).status());
     assert_eq!(statuses(&world), [TaskStatus::Failed, TaskStatus::Pending]);
-    let listed: Vec<_> = world.ledger.lost_blobs().map(|it| (it.id.digest, it.task)).collect();
+    let listed: Vec<_> =
+        world.ledger.lost_blobs().map(|blob| (blob.id.digest, blob.task)).collect();
     assert_eq!(listed, [(INPUT, Some(first))]);
 
     let key = user_key().proving_key;
     lose(&mut world, key);
     assert_eq!(statuses(&world), [TaskStatus::Failed; 2]);
-    assert_eq!([key, INPUT].map(|it| need(&world, it)), [Some(Need::Spare), Some(Need::Kept)]);
+    assert_eq!(
+        [key, INPUT].map(|digest| need(&world, digest)),
+        [Some(Need::Spare), Some(Need::Kept)]
+    );
     assert_eq!(submit(&mut world, other, None), Err(Rejection::BlobLost(key)));
     stage(&mut world, staging(Purpose::Uploaded, key, 700)).unwrap();
     assert_eq!(need(&world, key), Some(Need::Required));
@@ -316,9 +329,11 @@ fn inputs_of_earlier_rules_are_unknown_until_they_are_noted() {
     let other = Digest([91; 32]);
     let inputs = [(open, INPUT), (cancelled, other)];
     let inputs = inputs.map(|(task, digest)| (task, staging(Purpose::Input, digest, 9))).to_vec();
-    let (keys, others, at) = (Vec::new(), Vec::new(), world.now);
+    let keys = Vec::new();
+    let others = Vec::new();
+    let at = world.now;
     world.done(blob(BlobCommand::Note { inputs, keys, others, at }));
-    assert_eq!([INPUT, other].map(|it| need(&world, it)), [Some(Need::Required), None]);
+    assert_eq!([INPUT, other].map(|digest| need(&world, digest)), [Some(Need::Required), None]);
     assert!(!world.ledger.knows_all_blobs());
     world.done(blob(BlobCommand::Complete));
     assert!(world.ledger.knows_all_blobs());

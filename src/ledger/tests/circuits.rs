@@ -72,7 +72,8 @@ fn complete(world: &mut World, task: TaskId, public_inputs: Vec<Digest>) -> Outc
         proving_ms: 1,
         verifying_ms: 1,
     };
-    let (worker, at) = (worker(), world.now);
+    let worker = worker();
+    let at = world.now;
     world.apply(Command::CompleteTask {
         task,
         attempt: Attempt(1),
@@ -226,7 +227,7 @@ fn the_files_of_circuits_count_towards_the_quota_of_their_tenant() {
 fn a_worker_gets_only_tasks_for_which_it_has_the_memory() {
     let mut world = world();
     submit(&mut world, None).unwrap();
-    let place = |memory_bytes| {
+    let position = |memory_bytes| {
         let member = FleetMember {
             has_gpu: false,
             worker: worker(),
@@ -239,7 +240,7 @@ fn a_worker_gets_only_tasks_for_which_it_has_the_memory() {
         };
         world.ledger.place(&[member], world.now, 10).len()
     };
-    assert_eq!((place(4_999), place(5_000), place(u64::MAX)), (0, 1, 1));
+    assert_eq!((position(4_999), position(5_000), position(u64::MAX)), (0, 1, 1));
 }
 
 #[test]
@@ -248,7 +249,9 @@ fn a_task_that_needs_more_memory_than_any_worker_has_waits_and_says_so() {
     submit(&mut world, None).unwrap();
     let task = world.ledger.list(TenantId::DEFAULT, &TaskFilter::default(), None, 1).tasks[0].id;
     let waits = |largest| world.ledger.waiting_for(world.task(task), world.now, largest);
-    let (circuit, needed_bytes, largest_bytes) = (id(), 5_000, 4_999);
+    let circuit = id();
+    let needed_bytes = 5_000;
+    let largest_bytes = 4_999;
     let reason = WaitingFor::WorkerWithMemory { circuit, needed_bytes, largest_bytes };
     assert_eq!(waits(Some(4_999)), Some(reason));
     for enough_or_unknown in [Some(5_000), None] {
@@ -271,7 +274,8 @@ fn tenants_can_have_the_same_key_without_learning_of_each_other() {
         world.done(add_circuit(circuit, Some(key)));
     }
     for (tenant, replaced, key) in [(other, 4, 3), (one, 3, 5), (other, 3, 6)] {
-        let (replaced, circuit) = (Digest([replaced; 32]), with_key(tenant, key));
+        let replaced = Digest([replaced; 32]);
+        let circuit = with_key(tenant, key);
         world.done(Command::ReplaceKey { replaced, circuit });
     }
     let back = Command::ReplaceKey { replaced: Digest([6; 32]), circuit: with_key(other, 3) };
@@ -296,7 +300,8 @@ fn no_tenant_keeps_another_from_adding_circuits() {
         assert_eq!(world.apply_unchecked(&add(many, number)).reply, Ok(Reply::Done));
     }
     let refused = world.apply(add(many, Policy::USER_CIRCUITS_MAX)).reply;
-    let (what, limit) = (LimitedResource::Circuits, Policy::USER_CIRCUITS_MAX as u64);
+    let what = LimitedResource::Circuits;
+    let limit = Policy::USER_CIRCUITS_MAX as u64;
     assert_eq!(refused, Err(Rejection::LimitReached { what, limit }));
     world.done(add(few, 0));
 }

@@ -29,7 +29,7 @@ fn with_deadline(world: &mut World, allowed_ms: u64) -> TaskId {
 fn placed(world: &World, slots: u32) -> Vec<TaskId> {
     let mut fleet = world.fleet();
     fleet[0].slots = slots;
-    world.ledger.place(&fleet, world.now, 99).into_iter().map(|it| it.task).collect()
+    world.ledger.place(&fleet, world.now, 99).into_iter().map(|placement| placement.task).collect()
 }
 
 fn too_late(world: &World, tenant: TenantId, allowed_ms: u64, slots: u32) -> Option<TooLate> {
@@ -51,7 +51,8 @@ struct Overload {
 
 impl Overload {
     fn new(slots: u32, asks_first: bool) -> Self {
-        let (world, held) = (World::with_worker(2 * slots), VecDeque::new());
+        let world = World::with_worker(2 * slots);
+        let held = VecDeque::new();
         Self { world, slots, asks_first, held, proving_ms: 0, wasted_ms: 0, expired: 0 }
     }
 
@@ -60,7 +61,7 @@ impl Overload {
         world.now(STEP_MS);
         let events = world.apply_unchecked(&Command::AdvanceClock { at: world.now }).events;
         self.expired +=
-            events.iter().filter(|it| matches!(it, Event::TaskFailed { .. })).count() as u64;
+            events.iter().filter(|event| matches!(event, Event::TaskFailed { .. })).count() as u64;
         let arrived = |at: u64| at * 2 * u64::from(self.slots) / proof_ms;
         for _ in arrived(world.now.0 - STEP_MS)..arrived(world.now.0) {
             if !self.asks_first || too_late(world, TenantId::DEFAULT, 6_000, self.slots).is_none() {
@@ -141,7 +142,8 @@ fn a_worker_that_finds_a_full_queue_learns_from_the_attempts_that_are_cut_short(
 #[test]
 fn a_task_that_cannot_meet_its_deadline_does_not_start_until_the_estimate_is_old() {
     let mut world = after_a_proof_of(5_000);
-    let (hopeless, other) = (with_deadline(&mut world, 2_000), world.submit());
+    let hopeless = with_deadline(&mut world, 2_000);
+    let other = world.submit();
     assert_eq!(placed(&world, 1), [other]);
     assert_eq!(
         world.ledger.outlook(world.task(hopeless), world.now, None, 1, &[]).starts_in_ms,

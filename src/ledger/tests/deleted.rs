@@ -5,7 +5,8 @@ use super::*;
 #[test]
 fn the_tasks_of_a_tenant_are_complete_from_its_first_change_after_a_deleted_one() {
     let mut world = World::with_worker(1);
-    let (own, age_ms) = (TenantId::DEFAULT, 3_600_000);
+    let own = TenantId::DEFAULT;
+    let age_ms = 3_600_000;
     world.set_policy(|policy| policy.retention_age_ms = age_ms);
     let first = world.completed();
     world.live(10_000);

@@ -20,7 +20,8 @@ pub(super) fn start(world: &mut World, task: TaskId) {
 #[test]
 fn nothing_is_estimated_before_the_first_proof() {
     let mut world = World::with_worker(1);
-    let (running, waiting) = (world.submit(), world.submit());
+    let running = world.submit();
+    let waiting = world.submit();
     world.grant(running);
     start(&mut world, running);
     assert_eq!(estimate(&world, running), (None, None, None));
@@ -55,7 +56,8 @@ fn tasks_of_other_tenants_count_as_workers_get_them() {
     let mut world = World::with_worker(1);
     let of = |world: &mut World, tenant| world.submit_with(|new| new.tenant = TenantId(tenant));
     let busy: Vec<TaskId> = (0..5).map(|_| of(&mut world, 1)).collect();
-    let (first, second) = (of(&mut world, 2), of(&mut world, 2));
+    let first = of(&mut world, 2);
+    let second = of(&mut world, 2);
     let ahead = |world: &World, task| outlook(world, task, 1).tasks_ahead.unwrap();
     assert_eq!(ahead(&world, first), 1, "each tenant gets one in turn");
     assert_eq!(ahead(&world, second), 3);
@@ -73,7 +75,8 @@ fn a_task_that_waits_for_its_tenants_quota_says_so() {
     world.completed();
     let quota = Quota { running_tasks_max: Some(1), ..Quota::default() };
     world.done(Command::SetQuota { tenant: TenantId::DEFAULT, quota });
-    let (running, waiting) = (world.submit(), world.submit());
+    let running = world.submit();
+    let waiting = world.submit();
     world.grant(running);
     let found = outlook(&world, waiting, 2);
     assert_eq!(found.waiting_for, Some(WaitingFor::Quota { running_max: 1 }));

@@ -31,7 +31,7 @@ fn prove(world: &mut World, worker: WorkerId, proving_ms: u64) -> TaskId {
         attempt: Attempt(1),
         worker,
         end: Reported::Proof(Box::new(result)),
-        effort: Effort { cpu_us: 1, gpu_us, ..Effort::default() },
+        resource_usage: ResourceUsage { cpu_us: 1, gpu_us, ..ResourceUsage::default() },
         at: world.now,
     })));
     task

@@ -18,7 +18,8 @@ fn a_reader_gets_the_latest_state_of_each_task_that_changed() {
     use TaskStatus::{Assigned, Completed, Pending};
     let mut world = World::with_worker(2);
     let begin = world.ledger.end_of_history();
-    let (first, second) = (world.submit(), world.submit());
+    let first = world.submit();
+    let second = world.submit();
     world.submit_with(|new| new.tenant = TenantId(1));
     assert_eq!(changed(&world.ledger, begin), [(first, Pending), (second, Pending)]);
 

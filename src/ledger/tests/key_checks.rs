@@ -16,13 +16,15 @@ fn labelled(origin: &str) -> Box<Circuit> {
 }
 
 fn another() -> Box<Circuit> {
-    let (proving_key, verifying_key) = (Digest([22; 32]), Digest([23; 32]));
+    let proving_key = Digest([22; 32]);
+    let verifying_key = Digest([23; 32]);
     Box::new(Circuit { proving_key, verifying_key, ..*labelled("ceremony") })
 }
 
 #[test]
 fn a_check_relabels_the_key_of_its_own_circuit_only() {
-    let (mut world, other) = (world(), CircuitId::users("other").unwrap());
+    let mut world = world();
+    let other = CircuitId::users("other").unwrap();
     world.done(add_circuit(
         Box::new(UserCircuit { id: other.clone(), ..user_circuit() }),
         Some(Box::new(Circuit { id: other.clone(), ..user_key() })),

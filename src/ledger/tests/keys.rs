@@ -38,9 +38,11 @@ fn a_replaced_key_costs_tasks_in_hand_no_attempt_and_finished_ones_keep_it() {
 
     // The ledger rejects the proof that was in progress with the old key, and accepts the next one.
     let public_inputs = task.public_inputs.clone();
-    let (now, new_key) = (world.now, with_key(40).verifying_key);
+    let now = world.now;
+    let new_key = with_key(40).verifying_key;
     let complete = |attempt, verifying_key| {
-        let (proof, public_inputs) = (vec![7], public_inputs.clone());
+        let proof = vec![7];
+        let public_inputs = public_inputs.clone();
         let result =
             ProvenResult { proof, public_inputs, verifying_key, proving_ms: 1, verifying_ms: 1 };
         Command::CompleteTask {

@@ -209,7 +209,10 @@ fn a_proof_of_another_key_other_inputs_or_from_another_worker_is_refused() {
 fn commands_of_another_term_are_refused_and_do_not_move_the_clock() {
     let mut world = World::with_worker(1);
     let task = world.submit();
-    let (term, worker, incarnation, attempt) = (Term(2), worker(), Incarnation(1), Attempt(1));
+    let term = Term(2);
+    let worker = worker();
+    let incarnation = Incarnation(1);
+    let attempt = Attempt(1);
     let at = START.plus(5);
     for command in [
         Command::GrantLease { term, task, attempt, worker: worker.clone(), incarnation, at },

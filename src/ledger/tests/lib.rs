@@ -11,7 +11,6 @@ mod blobs;
 mod circuits;
 mod deadlines;
 mod deleted;
-mod departures;
 mod eta;
 mod gpus;
 mod history;
@@ -31,6 +30,7 @@ mod restricted;
 mod retention;
 mod rollback;
 mod shares;
+mod shutdowns;
 mod sign_outs;
 mod stored_layouts;
 mod submit;
@@ -95,7 +95,8 @@ fn as_an_old_leader(command: Command, rules: RulesVersion) -> LogCommand {
             LogCommand::Old(OldCommand::SubmitTask(Box::new(groups.remove(0).remove(0).0)))
         }
         LogCommand::Current(Command::PutCircuit(put)) if rules < RulesVersion(5) => {
-            let (circuit, key) = (Box::new(put.circuit), put.key.map(Box::new));
+            let circuit = Box::new(put.circuit);
+            let key = put.key.map(Box::new);
             LogCommand::Old(OldCommand::AddCircuit { circuit, key })
         }
         other => other,

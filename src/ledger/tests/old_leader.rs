@@ -7,7 +7,7 @@ pub(crate) fn under_rules_8(mut command: Command) -> LogCommand {
     match command {
         Command::Audited { command, .. } => return under_rules_8(*command),
         Command::Submit(groups) => return LogCommand::Old(submission(groups)),
-        Command::Report(report) => return under_rules_8(report.without_effort()),
+        Command::Report(report) => return under_rules_8(report.without_resource_usage()),
         Command::FailAttempt { ref mut cause, .. } => *cause = cause_to_old(cause.clone()),
         _ => {}
     }

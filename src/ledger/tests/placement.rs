@@ -105,7 +105,9 @@ fn a_task_back_from_its_back_off_is_not_held_up_by_one_of_a_circuit_that_nobody_
     let fitting = world.submit();
     world.done(world.grant_command(stuck, named("gone"), 1));
     world.grant(fitting);
-    let (term, incarnation, at) = (TERM, Incarnation(1), world.now);
+    let term = TERM;
+    let incarnation = Incarnation(1);
+    let at = world.now;
     world.done(Command::LoseWorker { term, worker: named("gone"), incarnation, at });
     world.fail(fitting, FailureKind::ProverError);
     // The ledger's clock has not moved since. Both tasks are found by the end of their back-off.
@@ -122,7 +124,7 @@ fn a_vacancy_is_of_who_would_be_given_the_next_task_and_there_is_none_while_one_
         let member = world
             .ledger
             .vacancy(&fleet, TenantId::DEFAULT, &circuit().id)
-            .map(|it| it.worker.clone());
+            .map(|member| member.worker.clone());
         member.filter(|_| world.ledger.has_vacancy(&fleet, world.now))
     };
     let first = vacancy(&world).unwrap();
@@ -178,11 +180,11 @@ fn a_task_is_held_ahead_only_while_enough_others_wait() {
     world.register(named("other"), 1, 1, 2);
     let mut fleet = world.fleet();
     fleet.iter_mut().for_each(|member| member.slots = 1);
-    let place = |world: &World| world.ledger.place(&fleet, world.now, 9).len();
+    let position = |world: &World| world.ledger.place(&fleet, world.now, 9).len();
     let mut placed = Vec::new();
     for _ in 1..=5 {
         world.submit();
-        placed.push(place(&world));
+        placed.push(position(&world));
     }
     // The third task would wait behind a proof, although the other worker could finish first.
     assert_eq!(placed, [1, 2, 2, 3, 4]);
@@ -239,7 +241,8 @@ fn a_circuit_that_is_paused_on_a_worker_holds_up_no_other_and_gets_one_trial_at_
         let pauses = Arc::new([(circuit().id, pause)].into());
         [FleetMember { pauses, ..world.fleet().remove(0) }]
     };
-    let (paused, on_trial) = (with(CircuitPause::Paused), with(CircuitPause::OnTrial));
+    let paused = with(CircuitPause::Paused);
+    let on_trial = with(CircuitPause::OnTrial);
     assert_eq!(tasks(&world.ledger.place(&paused, world.now, 9)), [healthy]);
     assert_eq!(world.ledger.vacancy(&paused, TenantId::DEFAULT, &circuit().id), None);
     let stopped = world.ledger.stopped_circuits(&paused);
@@ -282,7 +285,9 @@ fn a_task_that_was_passed_over_does_not_exceed_the_quota_of_its_tenant() {
     world.grant(failed);
     world.give_back(failed);
     world.done(world.grant_command(failed, named("other"), 1));
-    let (task, attempt, worker) = (failed, Attempt(2), named("other"));
+    let task = failed;
+    let attempt = Attempt(2);
+    let worker = named("other");
     world.done(Command::ReturnLease { task, attempt, worker, at: world.now });
     world.live(60_000);
     let fresh = world.submit();

@@ -45,11 +45,11 @@ fn finish(world: &mut World, attempt: u32) -> Result<Reply, Rejection> {
 }
 
 fn state(world: &World) -> Option<PreparationState> {
-    world.ledger.preparation(&id()).map(|it| it.state.clone())
+    world.ledger.preparation(&id()).map(|preparation| preparation.state.clone())
 }
 
 fn need(world: &World) -> Option<Need> {
-    world.ledger.needed_blobs().find(|it| it.id.digest == POINTS).map(|it| it.need)
+    world.ledger.needed_blobs().find(|blob| blob.id.digest == POINTS).map(|blob| blob.need)
 }
 
 fn with_circuit() -> World {
@@ -118,7 +118,8 @@ fn a_preparation_ends_with_its_key_its_circuit_or_on_request() {
         |world| drop(world.done(Command::RemoveCircuit(id()))),
         |world| put(world, user_circuit(), other_key()),
         |world| {
-            let (replaced, circuit) = (user_key().verifying_key, Box::new(other_key()));
+            let replaced = user_key().verifying_key;
+            let circuit = Box::new(other_key());
             world.done(Command::ReplaceKey { replaced, circuit });
         },
     ];
@@ -159,7 +160,8 @@ fn a_task_of_a_former_key_gets_no_points_of_the_current_one() {
 #[test]
 fn points_count_against_the_quota_from_the_request_until_it_fails() {
     let mut world = with_circuit();
-    let (tenant, before) = (TenantId::DEFAULT, world.ledger.stored_bytes(TenantId::DEFAULT));
+    let tenant = TenantId::DEFAULT;
+    let before = world.ledger.stored_bytes(TenantId::DEFAULT);
     let limit = |world: &mut World, more| {
         let quota = Quota { stored_bytes_max: Some(before + more), ..Quota::default() };
         world.done(Command::SetQuota { tenant, quota });

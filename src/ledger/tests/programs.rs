@@ -10,7 +10,8 @@ fn without_generator() -> UserCircuit {
 pub(super) fn world(rules: RulesVersion) -> World {
     let mut world = World::empty();
     world.done(Command::RaiseRules { to: rules });
-    let (circuit, key) = (Box::new(without_generator()), Some(Box::new(user_key())));
+    let circuit = Box::new(without_generator());
+    let key = Some(Box::new(user_key()));
     world.done(add_circuit(circuit, key));
     world
 }
@@ -43,7 +44,7 @@ fn submit(world: &mut World, needs_program: bool) -> Result<TaskId, Rejection> {
 
 fn placed(world: &World) -> Vec<(TaskId, WorkerId)> {
     let placements = world.ledger.place(&world.fleet(), world.now, usize::MAX);
-    placements.into_iter().map(|it| (it.task, it.worker)).collect()
+    placements.into_iter().map(|placement| (placement.task, placement.worker)).collect()
 }
 
 #[test]

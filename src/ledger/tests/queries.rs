@@ -69,11 +69,11 @@ fn the_place_in_the_queue_counts_what_goes_first() {
     let first = world.submit();
     let second = world.submit();
     let high = world.submit_with(|new| new.options.priority = Priority::High);
-    let place = |task| world.ledger.queue_position(world.task(task));
-    assert_eq!([high, first, second, low].map(place), [Some(0), Some(1), Some(2), Some(3)]);
+    let position = |task| world.ledger.queue_position(world.task(task));
+    assert_eq!([high, first, second, low].map(position), [Some(0), Some(1), Some(2), Some(3)]);
     world.grant(high);
-    let place = |task| world.ledger.queue_position(world.task(task));
-    assert_eq!([high, first].map(place), [None, Some(0)]);
+    let position = |task| world.ledger.queue_position(world.task(task));
+    assert_eq!([high, first].map(position), [None, Some(0)]);
 }
 
 #[test]

@@ -30,7 +30,10 @@ fn fleet(world: &World, slots: u32) -> Vec<FleetMember> {
 /// The tasks that would be leased, and those that would be recalled.
 fn plan(world: &World, slots: u32) -> (Vec<TaskId>, Vec<TaskId>) {
     let Plan { placements, recalls, .. } = world.ledger.plan(&fleet(world, slots), world.now, 9);
-    (placements.iter().map(|it| it.task).collect(), recalls.iter().map(|it| it.task).collect())
+    (
+        placements.iter().map(|placement| placement.task).collect(),
+        recalls.iter().map(|recall| recall.task).collect(),
+    )
 }
 
 fn used(world: &World, tenant: TenantId) -> u64 {

@@ -34,7 +34,7 @@ fn the_record_is_bounded_and_no_login_comes_back() {
     let all: Vec<u64> = (0..count).map(|n| 2 * (n * 37 % count)).collect();
     for (done, ends_at) in all.iter().enumerate() {
         world.done(sign_out(KEY, *ends_at));
-        assert!(all[..=done].iter().all(|it| world.ledger.is_signed_out(KEY, UnixMillis(*it))));
+        assert!(all[..=done].iter().all(|end| world.ledger.is_signed_out(KEY, UnixMillis(*end))));
     }
     let Some(Record::SignOuts(stored)) = world.ledger.record(&RecordKey::SignOuts(KEY)) else {
         panic!("no sign-out is stored")

@@ -6,7 +6,8 @@ type Disk = BTreeMap<Vec<u8>, StoredRecord>;
 
 /// Applies one entry, and writes its changes as the state machine does.
 fn apply(world: &mut World, disk: &mut Disk, commands: Vec<Command>) {
-    let (before, mut touched) = (world.ledger.rules(), BTreeSet::new());
+    let before = world.ledger.rules();
+    let mut touched = BTreeSet::new();
     for command in commands {
         let outcome = world.apply(command);
         outcome.reply.unwrap();
@@ -42,7 +43,7 @@ fn the_entry_that_raises_the_rules_leaves_each_task_in_one_record() {
     let mut disk = on_disk(&world);
     let others = disk.len();
     let all = [(); 3].map(|()| secret_and_labelled(&mut world));
-    let [lost, open, deleted] = [0, 1, 2].map(|place| all[place].id);
+    let [lost, open, deleted] = [0, 1, 2].map(|position| all[position].id);
     let at = world.now;
     apply(&mut world, &mut disk, vec![Command::Submit(vec![all.to_vec()])]);
     apply(&mut world, &mut disk, vec![Command::LoseInputs { tasks: vec![lost], at }]);
@@ -67,7 +68,8 @@ fn lost_inputs_in_a_log_of_rules_8_are_read_as_their_own_kind() {
     world.done(Command::RegisterCircuit(Box::new(circuit())));
     world.register(worker(), 1, 11, 1);
     let task = world.submit();
-    let (attempt, cause) = (world.grant(task), FailureCause::inputs_lost());
+    let attempt = world.grant(task);
+    let cause = FailureCause::inputs_lost();
     let fail = Command::FailAttempt { task, attempt, worker: worker(), cause, at: world.now };
     world.done(fail);
     let lost = FailureReason::Permanent(FailureCause::inputs_lost());

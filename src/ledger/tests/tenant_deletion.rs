@@ -13,7 +13,7 @@ fn delete(world: &mut World, tenant: TenantId) -> Outcome {
 }
 
 fn is_cleared(world: &World, tenant: TenantId) -> bool {
-    world.ledger.deleted_tenants().any(|it| it.id == tenant && it.is_cleared())
+    world.ledger.deleted_tenants().any(|deleted| deleted.id == tenant && deleted.is_cleared())
 }
 
 fn is_due(world: &World) -> bool {
@@ -98,7 +98,7 @@ fn a_tenant_takes_all_its_records_with_it_and_none_of_another() {
     let shop = add_owner(&mut world, "shop");
     let mut on_disk = records(&world);
     let outcome = delete(&mut world, shop);
-    assert!(outcome.events.iter().any(|it| matches!(it, Event::LeaseRevoked { .. })));
+    assert!(outcome.events.iter().any(|event| matches!(event, Event::LeaseRevoked { .. })));
     assert!(!outcome.events.contains(&Event::DeliveriesChanged), "no webhook is told");
     assert!(is_cleared(&world, shop) && !is_due(&world));
     for key in outcome.touched {
@@ -232,7 +232,8 @@ fn no_number_is_used_again_and_the_records_of_deletions_are_bounded() {
     let first = world.add_tenant("first", Quota::default());
     let count = Policy::TENANTS_MAX as u64 + 5;
     for number in 2..count + 2 {
-        let (name, quota) = (TenantName::new("shop").unwrap(), Quota::default());
+        let name = TenantName::new("shop").unwrap();
+        let quota = Quota::default();
         let added = world.apply_unchecked(&Command::AddTenant { name, quota, at: START });
         assert_eq!(added.reply, Ok(Reply::TenantAdded(TenantId(number))));
         world.apply_unchecked(&deletion(&world, TenantId(number), false)).reply.unwrap();

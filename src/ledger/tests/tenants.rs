@@ -11,7 +11,8 @@ fn a_tenant_has_a_name_of_its_own() {
     let mut world = World::new();
     let shop = world.add_tenant("shop", Quota::default());
     let add = |name: &str| {
-        let (name, quota) = (TenantName::new(name).unwrap(), Quota::default());
+        let name = TenantName::new(name).unwrap();
+        let quota = Quota::default();
         Command::AddTenant { name, quota, at: START }
     };
     for taken in ["shop", "default"] {
@@ -177,7 +178,8 @@ fn a_ledger_keeps_its_tasks_through_the_upgrade_and_has_no_tenants_before() {
     let keyed = world.submit_with(|new| new.idempotency_key = Some(key("a")));
     let held = world.submit();
     let attempt = world.grant(held);
-    let (quota, at) = (Quota::default(), world.now);
+    let quota = Quota::default();
+    let at = world.now;
     let tenant = TenantId::DEFAULT;
     for too_early in [
         Command::AddTenant { name: TenantName::new("shop").unwrap(), quota: quota.clone(), at },

@@ -201,8 +201,8 @@ fn a_clock_that_is_days_ahead_has_nothing_forgotten() {
 #[test]
 fn a_clock_that_was_ahead_is_set_back() {
     let mut world = World::with_worker(4);
-    let (done, in_time) =
-        (world.completed(), world.submit_with(|new| new.options.deadline_ms = Some(60 * DAY_MS)));
+    let done = world.completed();
+    let in_time = world.submit_with(|new| new.options.deadline_ms = Some(60 * DAY_MS));
     let deadline = world.task(in_time).deadline;
     let time = START.plus(5_000);
     world.now(30 * DAY_MS);
@@ -239,7 +239,8 @@ fn an_api_key_that_was_made_while_the_clock_was_ahead_does_not_live_longer_for_t
     world.done(Command::AddKey(Box::new(earlier)));
     world.now(30 * DAY_MS);
     let tenant = world.add_tenant("shop", Quota::default());
-    let (created_at, expires_at) = (world.now, Some(world.now.plus(DAY_MS)));
+    let created_at = world.now;
+    let expires_at = Some(world.now.plus(DAY_MS));
     let later = ApiKey { created_at, expires_at, ..api_key(2, TenantId(0)) };
     world.done(Command::AddKey(Box::new(later)));
     world.done(Command::NoteKeyUses(vec![(KeyId(1), world.now)]));

@@ -8,7 +8,8 @@ fn with_queues(tenants: usize, idle: usize) -> World {
     let mut world = World::with_worker(1);
     for number in 0..tenants {
         let running_tasks_max = (number < idle).then_some(0);
-        let (name, at) = (TenantName::new(&format!("t{number}")).unwrap(), world.now);
+        let name = TenantName::new(&format!("t{number}")).unwrap();
+        let at = world.now;
         let quota = Quota { running_tasks_max, ..Quota::default() };
         let added = world.apply_unchecked(&Command::AddTenant { name, quota, at }).reply;
         let Ok(Reply::TenantAdded(tenant)) = added else { panic!("{added:?}") };

@@ -45,9 +45,9 @@ fn unread_proofs_stop_only_their_own_tenant_and_push_out_no_share_of_another() {
     world.live(2 * Policy::default().retention_min_ms);
     assert!(world.ledger.task(first).is_some());
     let own = world.unread_as(other);
-    assert!(world.ledger.is_short_of_room_for_unread(own), "one is half of its share");
+    assert!(world.ledger.is_short_of_capacity_for_unread(own), "one is half of its share");
     world.set_policy(|policy| policy.retention_count = 9);
-    let is_short = [own, hoard[0]].map(|task| world.ledger.is_short_of_room_for_unread(task));
+    let is_short = [own, hoard[0]].map(|task| world.ledger.is_short_of_capacity_for_unread(task));
     assert_eq!(is_short, [false, true]);
     world.set_policy(|policy| policy.retention_count = 6);
     world.apply(Command::Received(vec![own])).reply.unwrap();
@@ -127,7 +127,8 @@ fn received_proofs_make_room_for_the_labels_of_new_tasks() {
     let unread = prove(&mut world).unwrap();
     let read: Vec<TaskId> = std::iter::from_fn(|| prove(&mut world).ok()).collect();
     world.apply_unchecked(&Command::Received(read.clone())).reply.unwrap();
-    let (what, limit) = (LimitedResource::LabelBytes, Policy::LABEL_BYTES_MAX);
+    let what = LimitedResource::LabelBytes;
+    let limit = Policy::LABEL_BYTES_MAX;
     assert_eq!(prove(&mut world), Err(Rejection::LimitReached { what, limit }));
     world.live(Policy::default().retention_min_ms);
     prove(&mut world).unwrap();

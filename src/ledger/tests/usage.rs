@@ -4,15 +4,22 @@ use super::*;
 
 const DAY_MS: u64 = 24 * 3_600_000;
 
-fn effort(cpu_us: u64) -> Effort {
+fn resource_usage(cpu_us: u64) -> ResourceUsage {
     let proof_ms = u32::try_from(cpu_us).unwrap();
-    Effort { cpu_us, gpu_us: 0, steps: StepTimes { proof_ms, ..StepTimes::default() } }
+    ResourceUsage { cpu_us, gpu_us: 0, steps: StepTimes { proof_ms, ..StepTimes::default() } }
 }
 
 fn report(world: &World, task: TaskId, attempt: Attempt, end: Reported, cpu_us: u64) -> Command {
     let worker = worker();
-    let effort = effort(cpu_us);
-    Command::Report(Box::new(AttemptReport { task, attempt, worker, end, effort, at: world.now }))
+    let resource_usage = resource_usage(cpu_us);
+    Command::Report(Box::new(AttemptReport {
+        task,
+        attempt,
+        worker,
+        end,
+        resource_usage,
+        at: world.now,
+    }))
 }
 
 fn rows(world: &World, tenant: TenantId) -> Vec<UsageRow> {
@@ -42,7 +49,7 @@ fn every_attempt_is_charged_once_however_often_and_late_it_is_reported() {
     let failure = report(&world, task, first, Reported::Failure(cause), 1);
     world.done(failure.clone());
     assert!(world.apply(failure).reply.is_err());
-    assert_eq!(world.task(task).steps, Some(effort(1).steps));
+    assert_eq!(world.task(task).steps, Some(resource_usage(1).steps));
 
     world.live(60_000);
     let second = world.grant(task);
@@ -59,7 +66,7 @@ fn every_attempt_is_charged_once_however_often_and_late_it_is_reported() {
         world.ledger = world.restored().unwrap();
     }
     assert_eq!(world.task(task).cpu_us, Some(321));
-    assert_eq!(world.task(task).steps, Some(effort(20).steps), "those of the proof");
+    assert_eq!(world.task(task).steps, Some(resource_usage(20).steps), "those of the proof");
     let expected = UsageTotals {
         completed: 1,
         attempts: 3,
@@ -77,7 +84,14 @@ fn only_the_worker_of_an_attempt_can_charge_it() {
     let attempt = world.grant(task);
     let worker = WorkerId::new("other").unwrap();
     let end = Reported::Nothing;
-    let forged = AttemptReport { task, attempt, worker, end, effort: effort(9), at: world.now };
+    let forged = AttemptReport {
+        task,
+        attempt,
+        worker,
+        end,
+        resource_usage: resource_usage(9),
+        at: world.now,
+    };
     world.done(Command::Report(Box::new(forged)));
     assert_eq!((world.task(task).cpu_us, rows(&world, TenantId::DEFAULT)), (None, Vec::new()));
 }

@@ -53,8 +53,8 @@ fn version_of(world: &World, task: TaskId) -> Option<UserCircuit> {
 #[test]
 fn open_tasks_finish_with_the_version_that_they_were_submitted_to() {
     let mut world = world();
-    let (leased, pending) =
-        (submit(&mut world, &user_circuit()), submit(&mut world, &user_circuit()));
+    let leased = submit(&mut world, &user_circuit());
+    let pending = submit(&mut world, &user_circuit());
     world.grant(leased);
     let refused = put(PutCircuit { replace: false, ..second() });
     assert_eq!(world.apply(refused).reply, Err(Rejection::CircuitConflict));
@@ -123,8 +123,8 @@ fn a_task_keeps_its_version_after_a_removal_until_it_is_deleted() {
 #[test]
 fn a_task_of_a_circuit_that_earlier_rules_removed_gets_no_names_of_its_successor() {
     let mut world = world();
-    let records = world.ledger.records().filter(|it| {
-        !matches!(it, Record::CircuitVersion(_) | Record::Rules(_)) && !is_history(it)
+    let records = world.ledger.records().filter(|record| {
+        !matches!(record, Record::CircuitVersion(_) | Record::Rules(_)) && !is_history(record)
     });
     world.ledger = Ledger::restore(records.chain([Record::Rules(RulesVersion(4))])).unwrap();
     let of_constraints = UserCircuit { generator: None, ..user_circuit() };
@@ -244,13 +244,15 @@ fn many_public_signals_count_from_the_submission_and_make_room_after_the_minimum
     world.done(put(wide.clone()));
     let submit = |world: &mut World| {
         let task = world.fresh_id();
-        let (circuit, files) = (id(), Some(wide.circuit.fingerprint()));
+        let circuit = id();
+        let files = Some(wide.circuit.fingerprint());
         let new = NewTask { circuit, files, public_inputs: vec![], ..world.new_task(task) };
         world.apply_unchecked(&Command::Submit(vec![vec![new]])).reply.map(|_| task)
     };
     let fitting = Policy::SIGNAL_BYTES_MAX as usize / (32 * signals);
     let tasks: Vec<TaskId> = (0..fitting).map(|_| submit(&mut world).unwrap()).collect();
-    let (what, limit) = (LimitedResource::SignalBytes, Policy::SIGNAL_BYTES_MAX);
+    let what = LimitedResource::SignalBytes;
+    let limit = Policy::SIGNAL_BYTES_MAX;
     assert_eq!(submit(&mut world), Err(Rejection::LimitReached { what, limit }));
 
     for &task in &tasks[..fitting / 2 + 1] {
@@ -264,7 +266,7 @@ fn many_public_signals_count_from_the_submission_and_make_room_after_the_minimum
     world.apply(Command::Received(tasks[1..].to_vec())).reply.unwrap();
     assert_eq!(submit(&mut world), Err(Rejection::LimitReached { what, limit }));
     world.live(Policy::default().retention_min_ms);
-    let is_kept = [0, 1, 2].map(|place| world.ledger.task(tasks[place]).is_some());
+    let is_kept = [0, 1, 2].map(|position| world.ledger.task(tasks[position]).is_some());
     assert_eq!(is_kept, [true, false, true], "the oldest proof that was read makes room");
     assert!(submit(&mut world).is_ok());
 }

@@ -212,7 +212,8 @@ fn webhooks_and_their_messages_are_limited() {
     assert_eq!(world.messages(1).len(), Delivery::ENDED_PER_TENANT_MAX);
 
     let test = |number| {
-        let (tenant, webhook) = (OPERATORS, WebhookId(1));
+        let tenant = OPERATORS;
+        let webhook = WebhookId(1);
         let subject = Uuid::from_u128(u128::from(number));
         command(WebhookCommand::Test { tenant, webhook, subject, at: START })
     };
@@ -233,7 +234,8 @@ fn webhooks_and_their_messages_are_limited() {
 fn a_replaced_secret_signs_for_another_day() {
     let mut world = World::with_webhook();
     let rotate = |sealed: u8, at| {
-        let (tenant, webhook) = (OPERATORS, WebhookId(1));
+        let tenant = OPERATORS;
+        let webhook = WebhookId(1);
         command(WebhookCommand::Rotate { tenant, webhook, sealed: vec![sealed], at })
     };
     world.done(rotate(2, world.now));
@@ -245,7 +247,8 @@ fn a_replaced_secret_signs_for_another_day() {
     assert_eq!(valid(&world), [2, 1]);
     world.now(Webhook::OVERLAP_MS - 1);
     assert_eq!(valid(&world), [2, 1]);
-    let (tenant, webhook) = (OPERATORS, WebhookId(1));
+    let tenant = OPERATORS;
+    let webhook = WebhookId(1);
     let reseal = WebhookCommand::Reseal { tenant, webhook, former: vec![1], sealed: vec![9] };
     world.done(command(reseal));
     assert_eq!(valid(&world), [2, 9]);

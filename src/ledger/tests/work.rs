@@ -7,8 +7,9 @@ use super::*;
 /// The work if each task takes a second, with the tasks that have ended in the last minute.
 fn work_seconds(world: &World) -> Vec<[u64; 3]> {
     let work = world.ledger.work(UnixMillis(world.now.0.saturating_sub(60_000)), &|_| 1_000);
-    let work = work.shared.values().map(|it| [it.waiting_ms, it.running_ms, it.finished_ms]);
-    work.map(|it| it.map(|ms| ms / 1_000)).filter(|it| *it != [0; 3]).collect()
+    let work =
+        work.shared.values().map(|work| [work.waiting_ms, work.running_ms, work.finished_ms]);
+    work.map(|times| times.map(|ms| ms / 1_000)).filter(|times| *times != [0; 3]).collect()
 }
 
 fn beyond(world: &World, threads: u32, left_ms: u64) -> Vec<(TaskId, Attempt)> {

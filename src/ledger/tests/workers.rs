@@ -93,7 +93,8 @@ fn a_lost_worker_comes_back_in_its_next_life_only() {
 #[test]
 fn a_draining_worker_finishes_what_it_holds_and_takes_nothing_new() {
     let mut world = World::with_worker(2);
-    let (held, other) = (world.submit(), world.submit());
+    let held = world.submit();
+    let other = world.submit();
     world.grant(held);
     let drain = Command::DrainWorker { worker: worker(), incarnation: Incarnation(1) };
     assert_eq!(world.done(drain.clone()).events, [Event::WorkerDraining(worker())]);
@@ -119,7 +120,8 @@ fn a_draining_worker_that_registers_again_takes_work_again() {
 #[test]
 fn a_worker_holds_at_most_its_capacity() {
     let mut world = World::with_worker(1);
-    let (first, second) = (world.submit(), world.submit());
+    let first = world.submit();
+    let second = world.submit();
     world.grant(first);
     let refused = world.apply(world.grant_command(second, worker(), 1)).reply;
     assert_eq!(refused, Err(Rejection::WorkerFull(worker())));
@@ -191,7 +193,8 @@ fn a_worker_that_was_lost_long_ago_makes_room_for_a_new_one() {
     let name = |number: usize| WorkerId::new(&format!("pod-{number}")).unwrap();
     let lose = |world: &mut World, number: usize| {
         world.now(1);
-        let (worker, incarnation) = (name(number), Incarnation(1));
+        let worker = name(number);
+        let incarnation = Incarnation(1);
         world.done(Command::LoseWorker { term: TERM, worker, incarnation, at: world.now });
     };
     for number in 0..Policy::WORKERS_MAX {

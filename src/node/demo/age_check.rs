@@ -32,7 +32,8 @@ pub(super) fn tell(client: &Client) -> anyhow::Result<()> {
     let path = format!("/api/v1/tasks/{}/proof?format=snarkjs", text(&task, "task_id")?);
     let files = client.get(&path, Duration::ZERO)?;
     let file = |name: &str| files.get(name).with_context(|| format!("the response has no {name}"));
-    let (proof, public) = (file("proof")?, file("public_signals")?);
+    let proof = file("proof")?;
+    let public = file("public_signals")?;
     for (name, value) in SIGNALS.iter().zip(public.as_array().into_iter().flatten()) {
         println!("   {name:10}  {}", value.as_str().unwrap_or_default());
     }

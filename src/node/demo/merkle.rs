@@ -40,9 +40,9 @@ fn verifying_key(client: &Client, circuit: &str) -> anyhow::Result<VerifyingKey>
     let path = format!("/api/v1/circuits/{circuit}/verifying-key");
     loop {
         match client.get(&path, Duration::ZERO) {
-            Ok(answer) => {
+            Ok(response) => {
                 return Ok(VerifyingKey::from_bellman(&hex::decode(text(
-                    &answer,
+                    &response,
                     "verifying_key",
                 )?)?)?);
             }

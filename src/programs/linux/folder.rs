@@ -125,7 +125,9 @@ fn delete_abandoned() -> io::Result<()> {
             about.modified().is_ok_and(|at| at.elapsed().is_ok_and(|age| age > ABANDONED_AFTER))
         };
         let is_abandoned = entry.file_name().to_string_lossy().starts_with(PREFIX)
-            && entry.metadata().is_ok_and(|it| it.is_dir() && it.uid() == user && is_old(&it))
+            && entry.metadata().is_ok_and(|metadata| {
+                metadata.is_dir() && metadata.uid() == user && is_old(&metadata)
+            })
             && lock(&entry.path()).is_ok();
         if is_abandoned {
             let _ = fs::remove_dir_all(entry.path());

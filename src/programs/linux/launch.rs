@@ -25,14 +25,17 @@ impl Program {
         is_stopped: &dyn Fn() -> bool,
     ) -> Result<Zeroizing<Vec<u8>>, Report> {
         let Run { arguments, memory_bytes_max, threads } = run;
-        let (mut folder, mut files, mut result) = (Folder::new()?, Vec::new(), None);
+        let mut folder = Folder::new()?;
+        let mut files = Vec::new();
+        let mut result = None;
         for (name, argument) in arguments {
             if let Argument::Result { bytes_max } = argument {
                 result = Some((folder.path().join(name), bytes_max));
             }
             files.push(folder.add(name, argument)?);
         }
-        let (program, path) = (self.clone(), folder.path().to_owned());
+        let program = self.clone();
+        let path = folder.path().to_owned();
         let order = Order { program, folder: path, files, memory_bytes_max, threads };
         // A process group of its own keeps a terminal's Ctrl-C from the program. The path works
         // even after an upgrade has replaced the executable.

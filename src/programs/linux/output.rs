@@ -41,7 +41,9 @@ const MESSAGES: [(&str, Diagnostic); 24] = [
 
 /// Reads to the end, and returns the first complaint. Calls `on_flood` if there is too much.
 pub(super) fn scan(mut output: impl Read, on_flood: impl FnOnce()) -> Option<Diagnostic> {
-    let (mut text, mut total, mut found) = (Zeroizing::new(Vec::new()), 0, None);
+    let mut text = Zeroizing::new(Vec::new());
+    let mut total = 0;
+    let mut found = None;
     while let Ok(read @ 1..) = (&mut output).take(CHUNK_BYTES).read_to_end(&mut text) {
         total += read as u64;
         if total > OUTPUT_BYTES_MAX {
@@ -51,7 +53,8 @@ pub(super) fn scan(mut output: impl Read, on_flood: impl FnOnce()) -> Option<Dia
             return None;
         }
         let chunk = String::from_utf8_lossy(&text);
-        found = found.or_else(|| Some(MESSAGES.iter().find(|(it, _)| chunk.contains(it))?.1));
+        found =
+            found.or_else(|| Some(MESSAGES.iter().find(|(message, _)| chunk.contains(message))?.1));
         let searched = text.len().saturating_sub(OVERLAP_BYTES);
         text.drain(..searched);
     }

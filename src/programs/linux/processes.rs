@@ -48,8 +48,8 @@ fn children() -> BTreeMap<i32, Vec<i32>> {
 /// The memory of all processes below this one.
 pub(super) fn memory_bytes() -> u64 {
     let mut children = children();
-    let (mut left, mut kibibytes) =
-        (children.remove(&getpid().as_raw_pid()).unwrap_or_default(), 0);
+    let mut left = children.remove(&getpid().as_raw_pid()).unwrap_or_default();
+    let mut kibibytes = 0;
     while let Some(pid) = left.pop() {
         left.extend(children.remove(&pid).unwrap_or_default());
         let status = fs::read(format!("/proc/{pid}/status")).unwrap_or_default();

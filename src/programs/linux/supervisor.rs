@@ -92,7 +92,8 @@ fn start(order: &Order, printer: io::PipeWriter) -> io::Result<Child> {
 
 /// Waits until the program has ended, or must be ended.
 fn watch(order: &Order, program: &mut Child, events: &Receiver<Event>) -> io::Result<Ending> {
-    let (began, time_max) = (Instant::now(), order.program.time_max);
+    let began = Instant::now();
+    let time_max = order.program.time_max;
     let too_large = Ending::Exceeded(Limit::Memory(order.memory_bytes_max));
     loop {
         match events.recv_timeout(MEASURE_EVERY) {

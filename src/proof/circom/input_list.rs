@@ -34,11 +34,9 @@ impl InputList {
             return self.divide(names.signals()).map_err(refused);
         }
         let schema = self.declare().map_err(refused)?;
-        let (outputs, public, private) = (
-            values(&schema.outputs, true),
-            values(&schema.inputs, true),
-            values(&schema.inputs, false),
-        );
+        let outputs = values(&schema.outputs, true);
+        let public = values(&schema.inputs, true);
+        let private = values(&schema.inputs, false);
         if outputs + public != description.public_signals as usize {
             return Err(refused(format!(
                 "the circuit has {} public signals, and the list marks {}; without a .sym, mark \
@@ -70,7 +68,9 @@ impl InputList {
 
     /// What the list alone says.
     fn declare(&self) -> Result<Schema, String> {
-        let (mut schema, mut names, mut total) = (Schema::default(), BTreeSet::new(), 0_usize);
+        let mut schema = Schema::default();
+        let mut names = BTreeSet::new();
+        let mut total = 0_usize;
         for entry in &self.0 {
             let output = entry.strip_prefix(OUTPUT);
             let public = output.or_else(|| entry.strip_prefix(PUBLIC));
@@ -96,7 +96,8 @@ impl InputList {
         let listed: BTreeSet<String> = self.0.iter().cloned().collect();
         if let Some(unknown) = listed.difference(&known).next() {
             let similar = signals.iter().find(|signal| stem(&signal.name) == stem(unknown));
-            let hint = similar.map(|it| format!(", but `{}`", declared(it))).unwrap_or_default();
+            let hint =
+                similar.map(|name| format!(", but `{}`", declared(name))).unwrap_or_default();
             return Err(format!("the .sym has no signal `{unknown}`{hint}"));
         }
         let is_listed = |signal: &Signal| spellings(signal).any(|name| listed.contains(&name));
@@ -113,7 +114,8 @@ impl InputList {
 
 /// Reads a name with its sizes.
 fn parse(text: &str, public: bool) -> Option<Signal> {
-    let (mut name, mut dimensions) = (text, Vec::new());
+    let mut name = text;
+    let mut dimensions = Vec::new();
     while let Some(rest) = name.strip_suffix(']') {
         let (before, size) = rest.rsplit_once('[')?;
         dimensions.insert(0, size.parse().ok().filter(|size| *size > 0)?);

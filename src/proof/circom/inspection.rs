@@ -5,7 +5,7 @@ use std::path::Path;
 
 use super::keys::check_key_secret;
 use super::memory::{memory_of_files, memory_without_key};
-use super::origin::{Standing, from_ceremony, setup_error};
+use super::origin::{KeyTrust, from_ceremony, setup_error};
 use crate::KeyOrigin;
 use zkpnet_circom::Curve;
 use zkpnet_groth16::circom::{self, KeyCheck, TestKeys, Verifier};
@@ -22,7 +22,7 @@ pub struct Inspection {
     /// estimate with its memory before it loads the key.
     pub memory_bytes: u64,
     /// The verifying key, and how far it can be trusted. `None` without a key.
-    pub key: Option<(Verifier, Standing)>,
+    pub key: Option<(Verifier, KeyTrust)>,
 }
 
 /// Checks the files of a circuit, on the caller's rayon pool. With `ptau`, it also checks the
@@ -44,7 +44,8 @@ pub fn inspect(
     }
     let mut is_dev = is_test_key(check_key_secret(path), test_keys)?;
     let mut key = open_key(path)?;
-    let (memory_bytes, is_prepared) = (memory_of_files(&sources, path, None)?, key.is_prepared());
+    let memory_bytes = memory_of_files(&sources, path, None)?;
+    let is_prepared = key.is_prepared();
     let mut r1cs = sources.r1cs.as_ref().map(open_r1cs).transpose()?;
     let header = r1cs.as_ref().map(|file| *file.header());
     let check = KeyCheck::new(r1cs.as_mut(), &mut key, progress, stop);
@@ -55,15 +56,16 @@ pub fn inspect(
     }
     let mut details = WitnessCalculator::inspect(sources, header, Some(&path.into()), limits)?;
     let checked = check.key(test_keys).map_err(|error| LoadError::from_key(&error))?;
-    let (mut origin, mut remark) = (KeyOrigin::Imported, None);
+    let mut origin = KeyOrigin::Imported;
+    let mut remark = None;
     if let Some(ptau) = ptau.as_mut().filter(|_| !is_dev) {
         let judged = from_ceremony(&mut check, ptau).map(|found| (origin, remark) = found);
         is_dev = is_test_key(judged.map_err(setup_error), test_keys)?;
     }
     let origin = if is_dev { KeyOrigin::Dev } else { origin };
     details.description.constraints = checked.constraints as u32;
-    let standing = Standing { origin, remark, is_prepared, has_repeated_secret: false };
-    let key = Some((checked.verifier, standing));
+    let trust = KeyTrust { origin, remark, is_prepared, has_repeated_secret: false };
+    let key = Some((checked.verifier, trust));
     Ok(Inspection { details, memory_bytes, key })
 }
 

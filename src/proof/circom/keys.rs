@@ -40,7 +40,8 @@ pub(super) fn require_memory_for(
     if needed <= free_bytes {
         return Ok(());
     }
-    let (needed, free) = (needed.div_ceil(1 << 20), free_bytes >> 20);
+    let needed = needed.div_ceil(1 << 20);
+    let free = free_bytes >> 20;
     let reason = format!(
         "the check of this prepared key needs {needed} MiB of memory, and the leader has {free} \
          MiB free; give the coordinators more, or use the original key"
@@ -65,8 +66,10 @@ pub fn check_key_secret(key: &Path) -> Result<(), LoadError> {
 /// is damaged or forgeable passes, because its powers are never read.
 pub fn compare_ceremony_headers(ptau: &Path, key: &Path) -> Result<(), LoadError> {
     let Ok(key) = check_key_secret(key).and_then(|()| open_key(key)) else { return Ok(()) };
-    let (ptau, key) = (open_ptau(ptau)?, key.header());
-    let (power, needed) = (ptau.power(), key.domain.ilog2());
+    let ptau = open_ptau(ptau)?;
+    let key = key.header();
+    let power = ptau.power();
+    let needed = key.domain.ilog2();
     CurveMismatch::check((Artifact::Powers, ptau.curve()), (Artifact::Key, key.curve))
         .map_err(|mismatch| LoadError::new("ptau", mismatch))?;
     let error = if power < needed {
@@ -88,9 +91,10 @@ mod tests {
     fn only_the_check_of_a_prepared_key_needs_free_memory() {
         let original = zkpnet_test_support::repository()
             .join("tests/fixtures/circom/bn128/age_check/circuit.zkey");
-        let (mut key, file) =
-            (open_key(&original).unwrap(), tempfile::NamedTempFile::new().unwrap());
-        let (progress, stop) = (KeygenProgress::default(), Stop::new());
+        let mut key = open_key(&original).unwrap();
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let progress = KeygenProgress::default();
+        let stop = Stop::new();
         let points = circom::prepare(None, &mut key, TestKeys::Refuse, &progress, &stop).unwrap();
         points.write(&mut key, file.as_file()).unwrap();
         require_memory_to_check(&original, 0).unwrap();

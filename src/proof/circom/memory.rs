@@ -54,12 +54,14 @@ pub(crate) fn memory_of_files(
 
 fn memory_with_key(sources: &Sources, key: &mut Zkey<impl Read + Seek>) -> Result<u64, LoadError> {
     let r1cs = sources.r1cs.as_ref().map(open_r1cs).transpose()?;
-    let of_key = memory_to_prove_with(key, r1cs.as_ref().map(|it| it.header()), THREADS_ASSUMED);
+    let of_key =
+        memory_to_prove_with(key, r1cs.as_ref().map(|r1cs| r1cs.header()), THREADS_ASSUMED);
     with_rest(of_key.map_err(|error| LoadError::from_key(&error))?, key.header(), sources)
 }
 
 pub(super) fn memory_without_key(r1cs: &R1csHeader, sources: &Sources) -> Result<u64, LoadError> {
-    let (public_signals, rows) = (r1cs.public_signals(), r1cs.rows());
+    let public_signals = r1cs.public_signals();
+    let rows = r1cs.rows();
     let size = rows.max(r1cs.wires as usize);
     if size > MADE_KEY_SIZE_MAX {
         let reason = format!(
@@ -109,17 +111,20 @@ fn with_rest(of_key: u64, header: &ZkeyHeader, sources: &Sources) -> Result<u64,
 /// The memory of a generator's code, and that of one run. circom declares room for all signals, so
 /// growth is not counted. A module that cannot be read here is refused when it is compiled.
 fn of_generator(wasm: &Source) -> Result<(u64, u64), LoadError> {
-    let (mut file, mut head) = (open("wasm", wasm)?, Vec::new());
-    let (bytes, unreadable) = (file.length, |error| LoadError::from_system("wasm", error));
+    let mut file = open("wasm", wasm)?;
+    let mut head = Vec::new();
+    let bytes = file.length;
+    let unreadable = |error| LoadError::from_system("wasm", error);
     (&mut file).take(HEAD_BYTES).read_to_end(&mut head).map_err(unreadable)?;
     if is_graph(&head) {
         let whole = BufReader::new(head.as_slice().chain(file));
         return memory_of_graph(whole, bytes).map_err(unreadable);
     }
-    let pages = Parser::new(0).parse_all(&head).map_while(Result::ok).find_map(|it| match it {
-        Payload::MemorySection(memories) => Some(memories.into_iter().next()?.ok()?.initial),
-        _ => None,
-    });
+    let pages =
+        Parser::new(0).parse_all(&head).map_while(Result::ok).find_map(|payload| match payload {
+            Payload::MemorySection(memories) => Some(memories.into_iter().next()?.ok()?.initial),
+            _ => None,
+        });
     let run = pages.unwrap_or(0).saturating_mul(64 << 10).min(MODULE_MEMORY_BYTES_MAX);
     Ok((CODE_PER_BYTE * bytes, run))
 }

@@ -22,7 +22,7 @@ pub use self::keys::{check_key_secret, compare_ceremony_headers, require_memory_
 pub use self::keys::{make_key, verifier_of_key};
 pub(crate) use self::memory::{memory_beside_program, memory_of_files};
 pub use self::memory::{memory_beyond_process, memory_of_key};
-pub use self::origin::{Standing, recheck};
+pub use self::origin::{KeyTrust, recheck};
 pub(crate) use self::points::open_with_points;
 pub use self::points::{
     POINTS_HEAD, check_points, make_points, points_cost, require_memory_to_check_points,

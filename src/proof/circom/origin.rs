@@ -9,7 +9,7 @@ use zkpnet_groth16::{KeygenProgress, Stop};
 use zkpnet_prover::files::{LoadError, Reader, Sources, open_key, open_ptau, open_r1cs};
 
 /// How far a key can be trusted.
-pub struct Standing {
+pub struct KeyTrust {
     pub origin: KeyOrigin,
     /// Why it is no better one.
     pub remark: Option<String>,
@@ -39,8 +39,9 @@ pub fn recheck(
     ptau: Option<&Path>,
     progress: &KeygenProgress,
     stop: &Stop,
-) -> Result<Standing, LoadError> {
-    let (mut key, mut ptau) = (open_key(key)?, ptau.map(open_ptau).transpose()?);
+) -> Result<KeyTrust, LoadError> {
+    let mut key = open_key(key)?;
+    let mut ptau = ptau.map(open_ptau).transpose()?;
     let mut r1cs = sources.r1cs.as_ref().map(open_r1cs).transpose()?;
     let is_prepared = key.is_prepared();
     let mut judge = || {
@@ -63,7 +64,7 @@ pub fn recheck(
             false => Err(setup_error(error)),
         }
     })?;
-    Ok(Standing { origin, remark, is_prepared, has_repeated_secret })
+    Ok(KeyTrust { origin, remark, is_prepared, has_repeated_secret })
 }
 
 /// Names the file that is at fault.

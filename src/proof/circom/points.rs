@@ -36,7 +36,8 @@ pub fn points_cost(key: &Path, r1cs_bytes: Option<u64>) -> Result<Option<PointsC
     let key_bytes = key.metadata().map_err(|error| LoadError::from_system("zkey", error))?.len();
     let key = open_key(key)?;
     let header = key.header();
-    let (wires, rows) = (u64::from(header.wires), u64::from(header.domain));
+    let wires = u64::from(header.wires);
+    let rows = u64::from(header.domain);
     let point = header.curve.g1_bytes() as u64;
     let lists = if r1cs_bytes.is_some() { 1 } else { 2 };
     let bytes = 4 * HEAD_BYTES + 8 + (wires + lists * rows) * point;
@@ -55,7 +56,8 @@ pub fn make_points(
     progress: &KeygenProgress,
     stop: &Stop,
 ) -> Result<Vec<u8>, LoadError> {
-    let (r1cs, mut original) = (r1cs.map(read_r1cs).transpose()?, open_key(key)?);
+    let r1cs = r1cs.map(read_r1cs).transpose()?;
+    let mut original = open_key(key)?;
     let points = prepare_eliminating(r1cs.as_ref(), &mut original, TestKeys::Allow, progress, stop);
     let points = points.map_err(|error| LoadError::from_key(&error))?;
     drop(r1cs);
@@ -77,7 +79,7 @@ pub fn require_memory_to_check_points(
     free_bytes: u64,
 ) -> Result<(), LoadError> {
     let refusal = require_memory_for(&open_with_points(key, points)?, free_bytes).err();
-    refusal.map_or(Ok(()), |it| Err(LoadError::from_system(it.file, it.reason)))
+    refusal.map_or(Ok(()), |refusal| Err(LoadError::from_system(refusal.file, refusal.reason)))
 }
 
 /// Compares every point with the original key, on the caller's rayon pool.
@@ -87,7 +89,8 @@ pub fn check_points(
     points: &Path,
     stop: &Stop,
 ) -> Result<(), LoadError> {
-    let (mut key, mut r1cs) = (open_with_points(key, points)?, r1cs.map(open_r1cs).transpose()?);
+    let mut key = open_with_points(key, points)?;
+    let mut r1cs = r1cs.map(open_r1cs).transpose()?;
     let progress = KeygenProgress::default();
     let check = KeyCheck::new(r1cs.as_mut(), &mut key, &progress, stop);
     let checked = check.and_then(|mut check| check.key(TestKeys::Allow));
@@ -105,7 +108,8 @@ pub(crate) fn open_with_points(
 
 /// Returns the magic number with the version, and the number of sections.
 fn read_key_head(file: &mut Reader) -> io::Result<([u8; 8], u32)> {
-    let (mut kind, mut count) = ([0; 8], [0; 4]);
+    let mut kind = [0; 8];
+    let mut count = [0; 4];
     file.read_exact(&mut kind)?;
     file.read_exact(&mut count)?;
     Ok((kind, u32::from_le_bytes(count)))
@@ -113,9 +117,11 @@ fn read_key_head(file: &mut Reader) -> io::Result<([u8; 8], u32)> {
 
 /// Returns the numbers of so many sections from `offset` on, and where the last one ends.
 fn walk(file: &mut Reader, mut offset: u64, count: u32) -> io::Result<(Vec<u32>, u64)> {
-    let (mut numbers, end) = (Vec::new(), file.length);
+    let mut numbers = Vec::new();
+    let end = file.length;
     for _ in 0..count {
-        let (mut number, mut length) = ([0; 4], [0; 8]);
+        let mut number = [0; 4];
+        let mut length = [0; 8];
         file.seek(SeekFrom::Start(offset.min(end)))?;
         file.read_exact(&mut number)?;
         file.read_exact(&mut length)?;
@@ -256,17 +262,19 @@ mod tests {
 
     #[test]
     fn a_file_of_points_can_neither_add_a_section_nor_reach_into_the_key() {
-        let (key, file) = (fixture("bn128", "circuit.zkey"), tempfile::NamedTempFile::new());
-        let (sound, file) = (made(&key, None), file.unwrap());
+        let key = fixture("bn128", "circuit.zkey");
+        let file = tempfile::NamedTempFile::new();
+        let sound = made(&key, None);
+        let file = file.unwrap();
         type Spoil = fn(&mut Vec<u8>);
         let spoilt: [(Spoil, &str); 6] = [
             // Without section 100, the key would pass as an ordinary one.
-            (|it| it[0] = 99, "other sections"),
-            (|it| it.extend([0; 12]), "other sections"),
-            (|it| it.truncate(it.len() - 64), "other sections"),
-            (|it| it[4..12].fill(0xff), "ends too early"),
-            (|it| it[12] = 2, "later version"),
-            (|it| it[32..32 + 128].rotate_left(64), "do not follow from the others"),
+            (|bytes| bytes[0] = 99, "other sections"),
+            (|bytes| bytes.extend([0; 12]), "other sections"),
+            (|bytes| bytes.truncate(bytes.len() - 64), "other sections"),
+            (|bytes| bytes[4..12].fill(0xff), "ends too early"),
+            (|bytes| bytes[12] = 2, "later version"),
+            (|bytes| bytes[32..32 + 128].rotate_left(64), "do not follow from the others"),
         ];
         for (spoil, reason) in spoilt {
             let mut content = sound.clone();

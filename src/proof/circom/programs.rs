@@ -230,12 +230,12 @@ fn compute_witness(
 fn encode(inputs: &Inputs) -> Zeroizing<String> {
     let mut json = Zeroizing::new(String::from("{"));
     // Writing to a `String` cannot fail.
-    for (place, (name, values)) in inputs.signals().enumerate() {
-        let comma = if place == 0 { "" } else { "," };
+    for (position, (name, values)) in inputs.signals().enumerate() {
+        let comma = if position == 0 { "" } else { "," };
         let (open, close) = if values.len() == 1 { ("", "") } else { ("[", "]") };
         let _ = write!(json, "{comma}{}:{open}", serde_json::Value::from(name));
-        for (place, value) in values.iter().enumerate() {
-            let comma = if place == 0 { "" } else { "," };
+        for (position, value) in values.iter().enumerate() {
+            let comma = if position == 0 { "" } else { "," };
             let _ = write!(json, "{comma}\"{}\"", BigUint::from_bytes_le(value));
         }
         json.push_str(close);

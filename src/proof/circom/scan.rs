@@ -51,8 +51,8 @@ impl WitnessScan {
     }
 
     /// Checks the first piece, which must reach past the public signals. Returns these.
-    pub fn first(&mut self, piece: &[u8]) -> Result<Vec<[u8; 32]>, WitnessError> {
-        let split = piece.split_at_checked(HEADER_BYTES);
+    pub fn first(&mut self, chunk: &[u8]) -> Result<Vec<[u8; 32]>, WitnessError> {
+        let split = chunk.split_at_checked(HEADER_BYTES);
         let (header, values) = split.ok_or_else(|| malformed("ends too early"))?;
         self.check_header(header)?;
         let (whole, _) = values.as_chunks::<VALUE_BYTES>();
@@ -85,15 +85,15 @@ impl WitnessScan {
     }
 
     /// Checks the next piece.
-    pub fn further(&mut self, piece: &[u8]) -> Result<(), WitnessError> {
+    pub fn further(&mut self, chunk: &[u8]) -> Result<(), WitnessError> {
         let missing = (VALUE_BYTES - self.begun.len()) % VALUE_BYTES;
-        let (end, piece) = piece.split_at(missing.min(piece.len()));
+        let (end, chunk) = chunk.split_at(missing.min(chunk.len()));
         self.begun.extend_from_slice(end);
         if let Ok(value) = <[u8; VALUE_BYTES]>::try_from(self.begun.as_slice()) {
             self.begun.clear();
             self.check_value(&value)?;
         }
-        let (values, rest) = piece.as_chunks::<VALUE_BYTES>();
+        let (values, rest) = chunk.as_chunks::<VALUE_BYTES>();
         self.begun.extend_from_slice(rest);
         values.iter().try_for_each(|value| self.check_value(value))
     }
@@ -117,11 +117,11 @@ mod tests {
     use std::io::Cursor;
     use zkpnet_circom::Witness;
 
-    fn scanned(details: &Details, file: &[u8], piece_bytes: usize) -> Option<Vec<[u8; 32]>> {
+    fn scanned(details: &Details, file: &[u8], chunk_bytes: usize) -> Option<Vec<[u8; 32]>> {
         let mut scan = WitnessScan::new(details, file.len() as u64).ok()?;
         let (first, rest) = file.split_at(HEADER_BYTES + 3 * VALUE_BYTES + 5);
         let signals = scan.first(first).ok()?;
-        rest.chunks(piece_bytes).try_for_each(|piece| scan.further(piece)).ok()?;
+        rest.chunks(chunk_bytes).try_for_each(|chunk| scan.further(chunk)).ok()?;
         Some(signals)
     }
 
@@ -138,12 +138,12 @@ mod tests {
         other_curve[MODULUS].copy_from_slice(Curve::Bls12_381.scalar_modulus());
         let refused = WitnessScan::new(&details, file.len() as u64).unwrap().first(&other_curve);
         assert!(matches!(refused, Err(WitnessError::OtherCurve(_))));
-        for place in 0..file.len() {
+        for position in 0..file.len() {
             let mut changed = file.clone();
-            changed[place] ^= 0x80;
+            changed[position] ^= 0x80;
             let expected = details.public_inputs(&changed, false).ok();
-            for piece_bytes in [1, 31, 32, 100] {
-                assert_eq!(scanned(&details, &changed, piece_bytes), expected, "byte {place}");
+            for chunk_bytes in [1, 31, 32, 100] {
+                assert_eq!(scanned(&details, &changed, chunk_bytes), expected, "byte {position}");
             }
         }
     }

@@ -65,7 +65,8 @@ impl CircuitInput {
         match (self, circuit.kind) {
             (CircuitInput::MerklePoseidon(witness), CircuitKind::MerkleProof) => {
                 merkle::parse_path::<blstrs::Scalar>(witness.index, &witness.path)?;
-                let (len, depth) = (witness.path.len(), circuit.depth);
+                let len = witness.path.len();
+                let depth = circuit.depth;
                 if len > depth as usize {
                     return Err(InputError::PathExceedsDepth { len, circuit: circuit.name, depth });
                 }

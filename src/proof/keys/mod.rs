@@ -114,7 +114,8 @@ impl ProvingKey {
         let verifying_key = VerifyingKey::from_bellman(&vk_bytes).map_err(io::Error::other)?;
         let mut hash = blake3::Hasher::new();
         parameters.write(&mut hash)?;
-        let (digest, bytes_len) = (Digest::from(hash.finalize()), hash.count());
+        let digest = Digest::from(hash.finalize());
+        let bytes_len = hash.count();
         Ok(ProvingKey { circuit, origin, parameters, digest, bytes_len, verifying_key })
     }
 

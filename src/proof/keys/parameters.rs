@@ -144,7 +144,7 @@ mod tests {
     }
 
     /// Where the lengths and the points of the unchanged key are.
-    fn places() -> (Vec<usize>, Vec<Range<usize>>) {
+    fn positions() -> (Vec<usize>, Vec<Range<usize>>) {
         let fixed = [G1_BYTES, G1_BYTES, G2_BYTES, G2_BYTES, G1_BYTES, G2_BYTES];
         let begin = |point: usize| fixed[..point].iter().sum::<usize>();
         let mut points: Vec<_> = (0..6).map(|point| begin(point)..begin(point + 1)).collect();
@@ -175,14 +175,14 @@ mod tests {
     }
 
     fn apply(change: &Change, file: &mut Vec<u8>) {
-        let (lengths, points) = places();
+        let (lengths, points) = positions();
         match change {
             Change::Byte(at, byte) => *at.get_mut(file) = *byte,
             Change::Number(at, number) => {
-                if let Some(place) =
-                    file.get_mut(*at.get(&lengths)..).and_then(|it| it.get_mut(..4))
+                if let Some(position) =
+                    file.get_mut(*at.get(&lengths)..).and_then(|rest| rest.get_mut(..4))
                 {
-                    place.copy_from_slice(&number.to_be_bytes());
+                    position.copy_from_slice(&number.to_be_bytes());
                 }
             }
             Change::Point(to, from) => {
@@ -193,8 +193,8 @@ mod tests {
                 // Zeros, and the point at infinity.
                 sources
                     .extend([0, 0x40].map(|first| [&[first][..], &vec![0; to.len() - 1]].concat()));
-                if let Some(place) = file.get_mut(to) {
-                    place.copy_from_slice(from.get::<Vec<u8>>(&sources));
+                if let Some(position) = file.get_mut(to) {
+                    position.copy_from_slice(from.get::<Vec<u8>>(&sources));
                 }
             }
             Change::Remove(at, bytes) => {
@@ -286,11 +286,12 @@ mod tests {
     fn a_list_of_the_wrong_length_is_refused_before_its_points_are_read() {
         // No point of this file is valid.
         let mut file = vec![0xff; KEY.len()];
-        for (place, name) in places().0.into_iter().zip(["ic", "h", "l", "a", "b_g1", "b_g2"]) {
-            file[place..place + 4].copy_from_slice(&1000_u32.to_be_bytes());
+        for (position, name) in positions().0.into_iter().zip(["ic", "h", "l", "a", "b_g1", "b_g2"])
+        {
+            file[position..position + 4].copy_from_slice(&1000_u32.to_be_bytes());
             let refused = read(&file, &SHAPE, PointChecks::Full).err().unwrap().to_string();
             assert!(refused.starts_with(&format!("its list {name} has 1000")), "{refused}");
-            file[place..place + 4].copy_from_slice(&KEY[place..place + 4]);
+            file[position..position + 4].copy_from_slice(&KEY[position..position + 4]);
         }
         let refused = read(&file, &SHAPE, PointChecks::Full).err().unwrap();
         assert_eq!(refused.to_string(), "invalid G1");

@@ -25,8 +25,8 @@ fn altered(change: impl FnOnce(&mut Parameters<Bls12>)) -> ProvingKey {
 
 #[test]
 fn a_proof_that_came_out_false_is_never_given_out() {
-    fn alter<P: CurveAffine<Curve: Curve<Affine = P>>>(points: &mut Arc<Vec<P>>, place: usize) {
-        let point = &mut Arc::make_mut(points)[place];
+    fn alter<P: CurveAffine<Curve: Curve<Affine = P>>>(points: &mut Arc<Vec<P>>, position: usize) {
+        let point = &mut Arc::make_mut(points)[position];
         *point = (point.to_curve() + P::generator()).to_affine();
     }
     fn alter_last<P: CurveAffine<Curve: Curve<Affine = P>>>(points: &mut Arc<Vec<P>>) {

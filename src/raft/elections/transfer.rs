@@ -70,7 +70,7 @@ impl Elections {
             let began = Instant::now();
             let is_given_up = || self.hangs.is_own() && began.elapsed() >= HANGING_DRAIN_LIMIT;
             let is_ready = || {
-                (engine.proposal_room.is_unused() || is_given_up())
+                (engine.proposal_capacity.is_unused() || is_given_up())
                     && has_everything(engine, successor)
             };
             if !until(half, is_ready).await {
@@ -113,7 +113,8 @@ impl Elections {
 
     /// Fails unless this node can follow the sender as the leader.
     pub(super) fn check_offer(&self, from: Option<NodeId>, term: Term) -> Result<(), String> {
-        let (now, leader) = (self.engine.term(), self.engine.leader());
+        let now = self.engine.term();
+        let leader = self.engine.leader();
         if now != term {
             return Err(format!("this node is in term {now}, not in term {term}"));
         }

@@ -209,7 +209,8 @@ pub(crate) fn publish_deposition(publisher: &watch::Sender<RaftStatus>, now: Raf
 
 /// Logs a change of role, in the words that operators search for.
 fn log_role(before: Role, now: &RaftStatus) {
-    let (node, term) = (now.node.0, now.term.0);
+    let node = now.node.0;
+    let term = now.term.0;
     match now.role {
         role if role == before => {}
         Role::Leader => tracing::info!(node, term, "entering leader state"),

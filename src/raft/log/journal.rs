@@ -106,7 +106,8 @@ impl Journal {
         }
         let mut half = vec![0; HALF_BYTES];
         self.file.read(round.begin() as u64, &mut half).map_err(self.failed("reading"))?;
-        let (mut records, mut rest) = (Vec::new(), &*half);
+        let mut records = Vec::new();
+        let mut rest = &*half;
         while let Some((record, blocks)) = record(rest, round) {
             records.push(record);
             rest = rest.get(blocks * BLOCK..).unwrap_or_default();

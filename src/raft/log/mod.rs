@@ -170,7 +170,8 @@ impl LogStore {
         })?;
         keep.vote = keep.vote.map(|vote| without_leadership(vote, node));
         keep.start.process = journal.process();
-        let (file, keep) = (Arc::new(file), Arc::new(Mutex::new(keep)));
+        let file = Arc::new(file);
+        let keep = Arc::new(Mutex::new(keep));
         let (jobs, receiver) = mpsc::channel(QUEUE_MAX);
         let fsync_seconds = table::RAFT_FSYNC_DURATION.histogram(&[]);
         let of_journal = journal.open_file.clone().map(|file| Arc::new(Mutex::new(file)));
@@ -232,9 +233,10 @@ impl LogStore {
 
     /// A view of the log that does not keep the file open.
     pub(super) fn progress(&self) -> LogView {
-        let (keep, log) = (self.inner.keep.clone(), Arc::downgrade(&self.inner));
-        let (is_lost, fence) =
-            (self.inner.fence.is_lost.subscribe(), Arc::downgrade(&self.inner.fence));
+        let keep = self.inner.keep.clone();
+        let log = Arc::downgrade(&self.inner);
+        let is_lost = self.inner.fence.is_lost.subscribe();
+        let fence = Arc::downgrade(&self.inner.fence);
         LogView { keep, store: self.inner.store, log, fence, is_lost }
     }
 
@@ -248,7 +250,8 @@ impl LogStore {
     }
 
     async fn write_vote(&self, vote: &Vote<NodeId>) -> Result<(), StoreError> {
-        let (term, node) = (vote.leader_id.term, vote.leader_id.node_id);
+        let term = vote.leader_id.term;
+        let node = vote.leader_id.node_id;
         let words = format!(
             "term {term}, {} node {node}",
             if vote.committed { "led by" } else { "voted for" }
@@ -263,9 +266,9 @@ impl LogStore {
         &self,
         job: impl FnOnce(oneshot::Sender<Result<(), Arc<StoreError>>>) -> Job,
     ) -> Result<(), StoreError> {
-        let (done, answer) = oneshot::channel();
+        let (done, response) = oneshot::channel();
         self.queue(job(done)).await?;
-        match answer.await {
+        match response.await {
             Ok(Ok(())) => Ok(()),
             Ok(Err(error)) => Err(Arc::try_unwrap(error).unwrap_or_else(|shared| {
                 // Several jobs of one transaction failed together. Each receives the cause as text.
@@ -573,7 +576,8 @@ fn load(file: &DatabaseFile, limits: LogLimits) -> Result<LogMemory, StoreError>
     let log = transaction.open_table(LOG).map_err(file.failed("reading"))?;
     for item in log.iter().map_err(file.failed("reading"))? {
         let (key, value) = item.map_err(file.failed("reading"))?;
-        let (index, frame) = (key.value(), value.value());
+        let index = key.value();
+        let frame = value.value();
         let entry = decode_entry(file, index, frame)?;
         if !tail.accepts(index) {
             return Err(file

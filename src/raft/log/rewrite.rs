@@ -12,11 +12,11 @@ impl LogView {
     pub(crate) fn rewrite(&self, stop: &AtomicBool) -> Result<(), RewriteError> {
         let store = self.log.upgrade().ok_or(RewriteError::Interrupted)?;
         let jobs = store.jobs.as_ref().ok_or(RewriteError::Interrupted)?;
-        let (done, answer) = oneshot::channel();
+        let (done, response) = oneshot::channel();
         jobs.blocking_send(Job::WipeJournal { done }).map_err(|_| RewriteError::Interrupted)?;
         self.keep.lock().jobs_queued += 1;
         // The writer reports its own failure.
-        let Ok(Ok(())) = answer.blocking_recv() else { return Err(RewriteError::Interrupted) };
+        let Ok(Ok(())) = response.blocking_recv() else { return Err(RewriteError::Interrupted) };
         guarded(&store.file.path, || Ok(rewrite(&store.file, stop)))?
     }
 }

@@ -19,7 +19,7 @@ use std::thread::JoinHandle;
 use std::time::Instant;
 use tokio::sync::{mpsc, oneshot};
 use zkpnet_base::codec;
-use zkpnet_planted::{Failpoint, is_failpoint_enabled};
+use zkpnet_failpoints::{Failpoint, is_failpoint_enabled};
 
 /// Maximum number of waiting jobs. openraft awaits each job, so a handful suffices. The limit only
 /// prevents unbounded growth.
@@ -169,8 +169,9 @@ impl Writer {
     /// Begins to copy the journal's entries to `raft.redb`. New ones go to its other half.
     fn copy(&mut self) -> Result<(), StoreError> {
         self.await_copy()?;
-        let (file, keep, round) =
-            (self.file.clone(), self.keep.clone(), self.journal.round().next());
+        let file = self.file.clone();
+        let keep = self.keep.clone();
+        let round = self.journal.round().next();
         let entries = Arc::new(std::mem::take(&mut self.journaled));
         let copied = entries.clone();
         let copy = move || {

@@ -190,7 +190,7 @@ pub(super) fn join_address(
 }
 
 fn is_learner(local: &LocalNode, id: NodeId) -> bool {
-    find(local, id).is_ok_and(|member| member.standing == MemberRole::Learner)
+    find(local, id).is_ok_and(|member| member.role == MemberRole::Learner)
 }
 
 /// Checks that this is the process that the operator meant, and that it may join or has joined
@@ -204,7 +204,9 @@ fn judge_identity(
 ) -> Result<(), JoinError> {
     let wrong = |reason: String| Err(JoinError::Address { reason });
     if identity.name != name {
-        let (address, named, found) = (address.to_owned(), name.to_owned(), identity.name.clone());
+        let address = address.to_owned();
+        let named = name.to_owned();
+        let found = identity.name.clone();
         return Err(JoinError::Name { address, named, found });
     }
     if let Some(theirs) = identity.cluster.filter(|theirs| *theirs != cluster) {
@@ -277,7 +279,8 @@ mod tests {
 
     #[test]
     fn who_waits_under_the_name_and_address_that_were_meant_may_be_added_and_nobody_else() {
-        let (ours, none) = (ClusterId::random().unwrap(), BTreeMap::new());
+        let ours = ClusterId::random().unwrap();
+        let none = BTreeMap::new();
         assert_eq!(judge_identity(&unjoined(), "four", ADDRESS, ours, &none), Ok(()));
         let five = Identity { name: "five".into(), ..unjoined() };
         assert!(matches!(

@@ -73,7 +73,8 @@ pub(super) async fn probe_at(
 
 /// Checks the recorded address while this node is misplaced. Runs until it is aborted.
 pub(super) async fn watch_own_address(local: &LocalNode) {
-    let (mut told, mut has_seen_leader) = (None::<Instant>, false);
+    let mut told = None::<Instant>;
+    let mut has_seen_leader = false;
     loop {
         tokio::time::sleep(LOOK_EVERY).await;
         let Some(address) = local.addresses.unrecorded() else { continue };
@@ -95,7 +96,8 @@ pub(super) async fn watch_own_address(local: &LocalNode) {
 
 async fn others_have_leader(local: &LocalNode) -> bool {
     let others = local.membership().1.into_iter().filter(|(id, _)| *id != local.node);
-    let asked: Vec<_> = others.map(|(id, it)| probe_at(local, id, it.address, None)).collect();
+    let asked: Vec<_> =
+        others.map(|(id, member)| probe_at(local, id, member.address, None)).collect();
     join_all(asked).await.into_iter().flatten().any(|(report, _)| report.leader.is_some())
 }
 
@@ -115,7 +117,9 @@ pub(crate) async fn introduce(local: &LocalNode, addresses: BTreeMap<NodeId, Str
     let calls = addresses.into_iter().take(super::MEMBERS_MAX).map(|(id, address)| {
         let member = members.get(&id).cloned();
         // That member has moved as well, and this node has not received the change.
-        if let Some(member) = member.as_ref().filter(|it| is_misplaced && it.address != address) {
+        if let Some(member) =
+            member.as_ref().filter(|member| is_misplaced && member.address != address)
+        {
             local.addresses.divert(id, &member.address, &address);
         }
         let member = member.unwrap_or_else(|| Member::new("", address));

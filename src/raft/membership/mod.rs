@@ -104,7 +104,9 @@ impl RaftService {
         address: impl Into<String>,
         store: StoreId,
     ) -> Result<NodeId, AdminError> {
-        let (local, name, address) = (self.inner.local.clone(), name.into(), address.into());
+        let local = self.inner.local.clone();
+        let name = name.into();
+        let address = address.into();
         let join =
             async move { member::join(&local, name, address, store, Requester::Operator).await };
         self.administer(join).await
@@ -122,7 +124,9 @@ impl RaftService {
         address: impl Into<String>,
         role: MemberRole,
     ) -> Result<NodeId, JoinError> {
-        let (local, name, address) = (self.inner.local.clone(), name.into(), address.into());
+        let local = self.inner.local.clone();
+        let name = name.into();
+        let address = address.into();
         let joined =
             self.on_runtime(async move { member::join_address(&local, name, address, role).await });
         joined.await.unwrap_or(Err(JoinError::Change(AdminError::Stopped)))
@@ -143,7 +147,8 @@ impl RaftService {
         address: impl Into<String>,
         is_forced: bool,
     ) -> Result<(), JoinError> {
-        let (local, address) = (self.inner.local.clone(), address.into());
+        let local = self.inner.local.clone();
+        let address = address.into();
         let moved = async move { moving::move_member(&local, id, &address, is_forced).await };
         self.on_runtime(moved).await.unwrap_or(Err(JoinError::Change(AdminError::Stopped)))
     }

@@ -95,7 +95,8 @@ impl Move<'_> {
     }
 
     async fn ask_old_address(&self) -> Option<Identity> {
-        let (transport, address) = (&self.local.transport, self.member.address.clone());
+        let transport = &self.local.transport;
+        let address = self.member.address.clone();
         match transport.call_address(address, PeerRequest::Identify, PROBE_LIMIT).await {
             Ok(PeerReply::Identity(identity)) => Some(*identity),
             _ => None,
@@ -137,7 +138,8 @@ impl Move<'_> {
 
     /// Checks that enough voters answer to shut the old process out.
     fn check_voters(&self, others: &Reports) -> Result<(), AdminError> {
-        let (local, name) = (self.local, &self.member.name);
+        let local = self.local;
+        let name = &self.member.name;
         if self.is_forced {
             return Ok(());
         }
@@ -177,7 +179,8 @@ impl Move<'_> {
     }
 
     async fn introduce_to(&self, members: BTreeMap<NodeId, String>) -> Result<(), JoinError> {
-        let (address, request) = (self.address, PeerRequest::Introduce(members));
+        let address = self.address;
+        let request = PeerRequest::Introduce(members);
         let limit = ASK_LIMIT + PROBE_LIMIT;
         let reply = self.local.transport.call_address(address.to_owned(), request, limit).await;
         let reply = reply.map_err(|error| wrong_address(format!("{error}; see its log")))?;
@@ -206,7 +209,9 @@ impl Move<'_> {
         reports.extend([(self.id, moved), (local.node, local.report())]);
         reports.retain(|id, _| self.voters.iter().any(|set| set.contains(id)));
         // Only a voter with the newest log is elected, and it must reach the member that moves.
-        let newest = reports.values().max_by_key(|it| (it.facts.last_log, it.node == local.node));
+        let newest = reports
+            .values()
+            .max_by_key(|report| (report.facts.last_log, report.node == local.node));
         let remedy = match newest.filter(|newest| newest.node != local.node) {
             Some(newest) => format!(
                 "repeat the command with --server at {}, which has the newest log ({})",
@@ -254,7 +259,9 @@ fn judge_identity(
 ) -> Result<(), JoinError> {
     let name = &member.name;
     if identity.name != *name {
-        let (address, named, found) = (address.to_owned(), name.clone(), identity.name.clone());
+        let address = address.to_owned();
+        let named = name.clone();
+        let found = identity.name.clone();
         return Err(JoinError::Name { address, named, found });
     }
     // The storage of an initial member is recorded only after its first contact with a leader.
@@ -295,7 +302,7 @@ async fn record(
     }
     // The members may have changed during the checks.
     let known = local.newest_membership();
-    let members: BTreeMap<_, _> = known.nodes().map(|(id, it)| (*id, it.clone())).collect();
+    let members: BTreeMap<_, _> = known.nodes().map(|(id, member)| (*id, member.clone())).collect();
     let member = members.get(&id).ok_or_else(|| no_member(id))?;
     if member.address == address {
         return Ok(());

@@ -240,7 +240,8 @@ async fn wait_for_operator(
             tokio::time::sleep(TELL_OPERATOR_EVERY).await;
         }
     };
-    let (name, address) = (name.clone(), address.clone());
+    let name = name.clone();
+    let address = address.clone();
     let identity = Identity { name, address, store, node: None, cluster: None };
     let assigned = tokio::select! {
         assigned = transport.wait_to_join(identity) => assigned?,
@@ -258,7 +259,8 @@ pub async fn become_voter(
     transport: Arc<TcpTransport>,
 ) {
     let request = settings.request(raft.store_id());
-    let is = |role| raft.members().iter().any(|it| it.id == raft.node() && it.standing == role);
+    let is =
+        |role| raft.members().iter().any(|member| member.id == raft.node() && member.role == role);
     // An operator may take the vote away a moment later. A further request would undo that.
     let has_vote = async {
         let mut status = raft.watch_status();

@@ -242,7 +242,8 @@ impl LocalNode {
         self.lag.lock().note_chunk(end);
         *self.received_at.lock() = received.is_none().then(Instant::now);
         let Some(snapshot) = received else { return reply(own) };
-        let (installing, lag) = (self.take_in(vote, snapshot), self.lag.clone());
+        let installing = self.take_in(vote, snapshot);
+        let lag = self.lag.clone();
         // It goes on when this request has ended, or its connection.
         let installed = tokio::spawn(async move {
             lag.lock().begin_installation();
@@ -272,7 +273,9 @@ impl LocalNode {
         vote: Vote<NodeId>,
         Snapshot { meta, snapshot }: Snapshot<TypeConfig>,
     ) -> impl Future<Output = Result<Vote<NodeId>, TransportError>> + use<> {
-        let (to, raft, ledger) = (self.node, self.raft.clone(), self.stores.ledger.clone());
+        let to = self.node;
+        let raft = self.raft.clone();
+        let ledger = self.stores.ledger.clone();
         async move {
             // openraft drops the log that a snapshot replaces as soon as it learns of the snapshot,
             // while the installation is still running. So the snapshot is written to disk first.

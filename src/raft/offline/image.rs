@@ -181,7 +181,9 @@ impl Seen {
             }
             Some(Record::CircuitVersion(version)) => {
                 let in_use = version.former.iter().filter(|former| former.has_open_tasks);
-                in_use.flat_map(FormerVersion::digests).for_each(|it| self.needs(&version.id, it));
+                in_use
+                    .flat_map(FormerVersion::digests)
+                    .for_each(|digest| self.needs(&version.id, digest));
             }
             _ => {}
         }
@@ -195,7 +197,8 @@ impl Seen {
     }
 
     fn summary(self, applied: LogId, records: u64, bodies: u64) -> ImageSummary {
-        let (applied, state_hash) = (position(applied), self.hash.digest());
+        let applied = position(applied);
+        let state_hash = self.hash.digest();
         ImageSummary { applied, state_hash, records, bodies, circuits: self.circuits }
     }
 }

@@ -58,7 +58,7 @@ pub struct InspectedMember {
     pub name: String,
     /// Address of its Raft port.
     pub address: String,
-    pub standing: MemberRole,
+    pub role: MemberRole,
     pub store: Option<StoreId>,
 }
 
@@ -132,7 +132,7 @@ fn members(stored: &StoredMembership) -> Vec<InspectedMember> {
         id,
         name: member.name.clone(),
         address: member.address.clone(),
-        standing: if is_voter(id) { MemberRole::Voter } else { MemberRole::Learner },
+        role: if is_voter(id) { MemberRole::Voter } else { MemberRole::Learner },
         store: member.store,
     });
     nodes.collect()

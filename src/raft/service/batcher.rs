@@ -22,7 +22,7 @@ use zkpnet_ledger::{Command, LogIndex, Rejection, Reply, Term};
 
 /// How long a delayable command waits for others to share its log entry. A small proof ends within
 /// this time, so its start costs no fsync of its own.
-const PATIENCE: Duration = Duration::from_millis(20);
+const WAIT_LIMIT: Duration = Duration::from_millis(20);
 
 /// A command that a majority has stored and this node has applied.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -53,7 +53,7 @@ pub(super) struct Responder {
     is_sent: bool,
     queued_at: Instant,
     /// The room that the command takes in the queue.
-    _room: OwnedSemaphorePermit,
+    _capacity: OwnedSemaphorePermit,
 }
 
 impl Proposal {
@@ -65,8 +65,13 @@ impl Proposal {
 }
 
 impl Responder {
-    pub(super) fn new(room: OwnedSemaphorePermit, deliver: Deliver) -> Self {
-        Self { deliver: Some(deliver), is_sent: false, queued_at: Instant::now(), _room: room }
+    pub(super) fn new(capacity: OwnedSemaphorePermit, deliver: Deliver) -> Self {
+        Self {
+            deliver: Some(deliver),
+            is_sent: false,
+            queued_at: Instant::now(),
+            _capacity: capacity,
+        }
     }
 
     pub(super) fn give(mut self, result: ProposalResult) {
@@ -215,7 +220,9 @@ impl Batcher {
     /// Takes as many waiting commands as fit into an entry. The first one that does not fit begins
     /// the next entry.
     fn collect(&mut self, ahead: &mut VecDeque<Proposal>) -> (Batch, Vec<Responder>) {
-        let (mut commands, mut answers, mut bytes) = (Vec::new(), Vec::new(), 0);
+        let mut commands = Vec::new();
+        let mut answers = Vec::new();
+        let mut bytes = 0;
         while commands.len() < self.limits.commands_max {
             if ahead.is_empty() {
                 ahead.extend(self.queue.try_recv().into_iter().flatten());
@@ -251,7 +258,7 @@ async fn gather(
     if ahead.is_empty() {
         ahead.extend(queue.recv().await.into_iter().flatten());
     }
-    let Some(until) = ahead.front().map(|first| first.answer.queued_at + PATIENCE) else {
+    let Some(until) = ahead.front().map(|first| first.answer.queued_at + WAIT_LIMIT) else {
         return false;
     };
     while ahead.len() < commands_max && ahead.back().is_some_and(Proposal::is_patient) {

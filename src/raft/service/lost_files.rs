@@ -40,7 +40,8 @@ impl RaftService {
         let local = self.inner.local.clone();
         // A disk that hangs must not keep a failed node alive.
         let check = async move {
-            let (log, limit) = (&local.stores.log, local.timing.read_time_limit);
+            let log = &local.stores.log;
+            let limit = local.timing.read_time_limit;
             tokio::time::timeout(limit, log.check_files()).await.unwrap_or_else(|_| log.is_lost())
         };
         self.on_runtime(check).await == Some(true)
@@ -58,8 +59,8 @@ impl RaftService {
             }
         }
         let others = members.into_keys().filter(|id| *id != self.node());
-        for answer in join_all(others.map(|id| self.probe(id, None))).await {
-            match answer {
+        for response in join_all(others.map(|id| self.probe(id, None))).await {
+            match response {
                 Ok((report, _)) if report.applied > self.report().applied => {
                     return Err(ReadError::NotLeader { leader: None });
                 }

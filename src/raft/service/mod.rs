@@ -114,8 +114,8 @@ impl RaftService {
                 deliver(result);
             });
             match self.judge(&command) {
-                Ok((bytes, room)) => {
-                    Some(Proposal { command, bytes, answer: Responder::new(room, deliver) })
+                Ok((bytes, capacity)) => {
+                    Some(Proposal { command, bytes, answer: Responder::new(capacity, deliver) })
                 }
                 Err(refusal) => {
                     deliver(Err(refusal));
@@ -138,7 +138,8 @@ impl RaftService {
 
     /// The command's size in the log, and its reserved room in the queue.
     fn judge(&self, command: &LogCommand) -> Result<(u64, OwnedSemaphorePermit), ProposeError> {
-        let (local, bytes_max) = (&self.inner.local, self.inner.entry_bytes_max);
+        let local = &self.inner.local;
+        let bytes_max = self.inner.entry_bytes_max;
         // A command that cannot be encoded gets a size that never fits.
         let bytes = codec::encoded_length(command).unwrap_or(u64::MAX);
         if bytes > bytes_max {
@@ -154,8 +155,8 @@ impl RaftService {
             let leader = local.status().leader.filter(|leader| leader.id != local.node);
             return Err(ProposeError::NotLeader { leader });
         }
-        let room = local.proposal_room.reserve(bytes).ok_or(ProposeError::Overloaded)?;
-        Ok((bytes, room))
+        let capacity = local.proposal_capacity.reserve(bytes).ok_or(ProposeError::Overloaded)?;
+        Ok((bytes, capacity))
     }
 
     /// Waits until this node's ledger contains everything that was committed when this was called.

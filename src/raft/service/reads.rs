@@ -9,8 +9,8 @@ use futures_util::future::BoxFuture;
 use openraft::error::{CheckIsLeaderError, RaftError};
 use std::sync::Arc;
 use tokio::time::Instant;
+use zkpnet_failpoints::{Failpoint, is_failpoint_enabled};
 use zkpnet_ledger::LogIndex;
-use zkpnet_planted::{Failpoint, is_failpoint_enabled};
 
 /// Waits until this node's ledger holds everything that was committed when this was called.
 pub(super) fn barrier(local: Arc<LocalNode>) -> BoxFuture<'static, Result<LogIndex, ReadError>> {

@@ -62,8 +62,8 @@ impl RaftService {
 
     /// Begins to watch these threads and Raft's own parts. This node hangs while one of them has
     /// made no progress for `patience`.
-    pub fn watch_for_hangs(&self, probes: LivenessProbes, patience: Duration) {
-        self.inner.local.elections.hangs.begin_watch(Watch { probes, patience });
+    pub fn watch_for_hangs(&self, probes: LivenessProbes, wait_limit: Duration) {
+        self.inner.local.elections.hangs.begin_watch(Watch { probes, wait_limit });
     }
 
     /// Whether this node hangs.
@@ -105,7 +105,7 @@ impl RaftService {
     pub fn voter_with_archive(&self) -> Option<NodeId> {
         let reports = self.peer_reports();
         let could_lead = |member: &MemberStatus| {
-            member.standing == MemberRole::Voter
+            member.role == MemberRole::Voter
                 && !self.has_hung_recently(member.id)
                 && reports.get(&member.id).is_some_and(|(report, age)| {
                     *age <= Self::REPORT_AGE_MAX

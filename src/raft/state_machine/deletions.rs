@@ -32,7 +32,8 @@ impl LedgerReader {
         let mut state = core.begin()?;
         core.write_out(&mut state)?;
         state.deletions -= deletions;
-        let (none, is_erased) = (&mut std::iter::empty(), state.deletions == 0);
+        let none = &mut std::iter::empty();
+        let is_erased = state.deletions == 0;
         core.store.write(none, &[], &state.progress, is_erased, Durability::Immediate)?;
         core.note_end();
         Ok(())

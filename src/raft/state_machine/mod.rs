@@ -252,7 +252,8 @@ impl StateMachine {
         work: impl FnOnce(&Core) -> Result<T, StoreError> + Send + 'static,
     ) -> Result<T, StoreError> {
         let core = self.core.clone();
-        let (path, failure) = (core.store.file.path.clone(), core.failure.clone());
+        let path = core.store.file.path.clone();
+        let failure = core.failure.clone();
         let done = tokio::task::spawn_blocking(move || {
             let result = work(&core);
             drop(core);
@@ -545,7 +546,8 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         meta: &SnapshotMeta,
         snapshot: Box<tokio::fs::File>,
     ) -> Result<(), StorageError> {
-        let (meta, file) = (meta.clone(), snapshot.into_std().await);
+        let meta = meta.clone();
+        let file = snapshot.into_std().await;
         let installed = self.run(move |core| core.install(&meta, &file)).await;
         installed.map_err(|error| error.in_snapshot(ErrorVerb::Write))
     }

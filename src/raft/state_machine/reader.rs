@@ -91,7 +91,7 @@ impl LedgerReader {
     /// See [`crate::open_file::OpenFile::is_lost`].
     pub(crate) fn is_file_lost(&self) -> bool {
         let core = self.store.upgrade();
-        core.is_some_and(|core| core.store.file.open_file.iter().any(|it| it.lock().is_lost()))
+        core.is_some_and(|core| core.store.file.open_file.iter().any(|file| file.lock().is_lost()))
     }
 
     /// The file of the current snapshot, if it was deleted. Blocks.

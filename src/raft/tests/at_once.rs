@@ -16,7 +16,8 @@ use zkpnet_ledger::{BodyKey, Command, UnixMillis};
 
 #[tokio::test]
 async fn entries_that_come_one_by_one_make_the_state_of_those_that_come_together() {
-    let (alone, together) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let alone = tempfile::tempdir().unwrap();
+    let together = tempfile::tempdir().unwrap();
     let (mut one_by_one, _events) = open_machine(alone.path());
     let (mut all_at_once, _more_events) = open_machine(together.path());
     // This is more than two transactions, so both ways of applying follow each other.

@@ -7,7 +7,8 @@ use std::time::Duration;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_whose_ledger_differs_from_the_others_stops_and_stays_down() {
-    let (network, mut nodes) = (InProcessNetwork::default(), Vec::new());
+    let network = InProcessNetwork::default();
+    let mut nodes = Vec::new();
     for id in (1..=3).map(NodeId) {
         let folder = tempfile::tempdir().unwrap();
         let config = RaftConfig::new(id, folder.path());

@@ -193,7 +193,8 @@ async fn a_snapshot_above_the_limit_is_refused() {
 #[test]
 fn what_a_killed_process_left_half_made_is_made_anew() {
     let folder = tempfile::tempdir().unwrap();
-    let (path, half_made) = (folder.path().join("raft.redb"), folder.path().join("raft.new"));
+    let path = folder.path().join("raft.redb");
+    let half_made = folder.path().join("raft.new");
     std::fs::write(&half_made, vec![0; 4096]).unwrap();
     let first = DatabaseFile::open(&path, 1 << 20).unwrap();
     assert!(!half_made.exists());

@@ -71,8 +71,8 @@ fn database(disk: FailingDisk, path: &Path) -> DatabaseFile {
 #[tokio::test]
 async fn no_append_or_vote_is_acknowledged_once_the_disk_has_failed() {
     let directory = tempfile::tempdir().unwrap();
-    let (path, journal) =
-        (directory.path().join("raft.redb"), directory.path().join("raft.journal"));
+    let path = directory.path().join("raft.redb");
+    let journal = directory.path().join("raft.journal");
     let (disk, _) = failing(&path);
     let (journal_disk, fails) = failing(&journal);
     let process = ProcessId::random().unwrap();

@@ -17,7 +17,7 @@ fn cancel(number: u64) -> Command {
 }
 
 fn deletions(machine: &StateMachine) -> u64 {
-    machine.reader().unerased_with(0).unwrap().map_or(0, |it| it.deletions)
+    machine.reader().unerased_with(0).unwrap().map_or(0, |unerased| unerased.deletions)
 }
 
 #[tokio::test]

@@ -8,7 +8,7 @@ use futures_util::future::BoxFuture;
 use std::time::{Duration, Instant};
 use zkpnet_base::telemetry::liveness::LivenessProbes;
 
-const PATIENCE: Duration = Duration::from_secs(2);
+const WAIT_LIMIT: Duration = Duration::from_secs(2);
 /// A lease that a loaded machine does not miss.
 const LONG_LEASE: Duration = Duration::from_secs(4);
 
@@ -20,7 +20,8 @@ struct Cluster {
 
 impl Cluster {
     async fn start(lease: Duration) -> Self {
-        let (network, folder) = (InProcessNetwork::default(), tempfile::tempdir().unwrap());
+        let network = InProcessNetwork::default();
+        let folder = tempfile::tempdir().unwrap();
         let mut nodes = Vec::new();
         for id in (1..=3).map(NodeId) {
             let config = RaftConfig {
@@ -66,7 +67,7 @@ fn hang(node: &RaftService) -> BoxFuture<'static, ()> {
     let probes = LivenessProbes::default();
     let mut probe = probes.clone().respond_for_runtime("test").boxed();
     assert!(probe.as_mut().now_or_never().is_none());
-    node.watch_for_hangs(probes, PATIENCE / 2);
+    node.watch_for_hangs(probes, WAIT_LIMIT / 2);
     probe
 }
 
@@ -76,7 +77,7 @@ async fn a_leader_that_cannot_apply_hands_over_and_does_not_get_the_leadership_b
     let cluster = Cluster::start(LONG_LEASE).await;
     let [old, first, second] = cluster.by_role().await;
     old.propose(register()).await.unwrap();
-    old.watch_for_hangs(LivenessProbes::default(), PATIENCE);
+    old.watch_for_hangs(LivenessProbes::default(), WAIT_LIMIT);
     let blocked = old.local().stores.ledger.block_writes().unwrap();
     let proposer = old.clone();
     // Applying blocks at the first entry that is due to be written to the file.
@@ -112,7 +113,7 @@ async fn a_leader_that_hangs_goes_on_leading_while_the_others_hang_or_rest() {
     drop(followers);
     wait("the followers recover", || leader.hanging_members() == [name(leader)]).await;
     let has_changed = || leader.status().term != term;
-    assert!(!until(Instant::now() + PATIENCE / 4, has_changed).await);
+    assert!(!until(Instant::now() + WAIT_LIMIT / 4, has_changed).await);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -128,7 +129,8 @@ async fn nodes_that_hang_start_an_election_late_but_do_start_one() {
     let began = Instant::now();
     let (heard_after, [old, first, second]) = loop {
         assert!(began.elapsed() < Duration::from_secs(90), "no leader stays");
-        let (now, nodes) = (Instant::now(), cluster.by_role().await);
+        let now = Instant::now();
+        let nodes = cluster.by_role().await;
         if nodes[0].propose(register()).await.is_ok() {
             let last = nodes[0].status();
             let is_settled = |node: &&RaftService| {
@@ -160,7 +162,7 @@ async fn a_leader_whose_runtime_hangs_tells_its_node_that_it_leads_no_more() {
     let blocked: Vec<_> = (0..old.inner.runtime.metrics().num_workers()).map(block).collect();
     wait("another leader", || is_leading(first) || is_leading(second)).await;
     // The watch must not need the runtime to begin.
-    old.watch_for_hangs(LivenessProbes::default(), PATIENCE);
+    old.watch_for_hangs(LivenessProbes::default(), WAIT_LIMIT);
     wait("the published deposition", || !published.borrow().is_leading()).await;
     drop(blocked);
     for node in &cluster.nodes {

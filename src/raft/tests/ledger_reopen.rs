@@ -107,7 +107,8 @@ async fn a_snapshot_is_published_only_when_what_it_holds_is_durable() {
 
 #[tokio::test]
 async fn an_installed_snapshot_survives_a_crash_with_its_records_and_bodies() {
-    let (from, to) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let from = tempfile::tempdir().unwrap();
+    let to = tempfile::tempdir().unwrap();
     let (mut leader, _leader_events) = open_machine(from.path());
     apply(&mut leader, entries(0..=30, 300)).await;
     let built = leader.get_snapshot_builder().await.build_snapshot().await.unwrap();
@@ -142,7 +143,8 @@ async fn an_installed_snapshot_survives_a_crash_with_its_records_and_bodies() {
 
 #[tokio::test]
 async fn a_crash_between_receiving_a_snapshot_and_taking_it_over_is_mended_at_the_next_start() {
-    let (from, to) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let from = tempfile::tempdir().unwrap();
+    let to = tempfile::tempdir().unwrap();
     let (mut leader, _leader_events) = open_machine(from.path());
     apply(&mut leader, entries(0..=30, 10)).await;
     leader.get_snapshot_builder().await.build_snapshot().await.unwrap();
@@ -161,7 +163,8 @@ async fn a_crash_between_receiving_a_snapshot_and_taking_it_over_is_mended_at_th
 
 #[tokio::test]
 async fn a_received_snapshot_outlasts_a_kill_and_the_nodes_own_snapshot_while_it_is_checked() {
-    let (from, to) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let from = tempfile::tempdir().unwrap();
+    let to = tempfile::tempdir().unwrap();
     let (mut leader, _events) = open_machine(from.path());
     apply(&mut leader, entries(0..=30, 10)).await;
     let built = leader.build_snapshot().await.unwrap();
@@ -193,7 +196,8 @@ async fn applying_goes_on_while_a_snapshot_is_built_and_the_snapshot_is_of_one_m
     let index = built.meta.last_log_id.unwrap().index;
     assert!((200..=260).contains(&index));
 
-    let (same, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let same = tempfile::tempdir().unwrap();
+    let other = tempfile::tempdir().unwrap();
     let (mut expected, _) = open_machine(same.path());
     apply(&mut expected, entries(0..=index, 2_000)).await;
     let (mut installed, _) = open_machine(other.path());

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use tokio::sync::RwLock;
 use zkpnet_base::telemetry::liveness::LivenessProbes;
 
-const PATIENCE: Duration = Duration::from_millis(200);
+const WAIT_LIMIT: Duration = Duration::from_millis(200);
 
 async fn wait(what: &str, is_met: impl FnMut() -> bool) {
     assert!(until(Instant::now() + Duration::from_secs(60), is_met).await, "in vain: {what}");
@@ -17,10 +17,10 @@ async fn wait(what: &str, is_met: impl FnMut() -> bool) {
 
 async fn start(folder: &tempfile::TempDir) -> RaftService {
     let id = NodeId(1);
-    let config = RaftConfig { behind_max: PATIENCE, ..RaftConfig::new(id, folder.path()) };
+    let config = RaftConfig { behind_max: WAIT_LIMIT, ..RaftConfig::new(id, folder.path()) };
     let transport = InProcessNetwork::default().transport(id);
     let node = RaftService::start(config, transport).await.unwrap().0;
-    node.watch_for_hangs(LivenessProbes::default(), PATIENCE);
+    node.watch_for_hangs(LivenessProbes::default(), WAIT_LIMIT);
     node.initialize([(id, Member::new("lone", "memory:1"))].into()).await.unwrap();
     wait("it leads", || node.status().is_leading()).await;
     node.propose(register()).await.unwrap();
@@ -54,11 +54,12 @@ async fn it_hangs_while_its_threads_its_core_or_its_proposals_stand_still() {
     }
     hangs_until_dropped(&node, "all threads", closed).await;
 
-    let (closed, block) = (gate.write().await, blocker());
+    let closed = gate.write().await;
+    let block = blocker();
     node.local().raft.external_request(move |_| block());
     hangs_until_dropped(&node, "the core", closed).await;
 
-    let proposal = node.local().proposal_room.reserve(1).unwrap();
+    let proposal = node.local().proposal_capacity.reserve(1).unwrap();
     hangs_until_dropped(&node, "a proposal", proposal).await;
     node.propose(submit(1, 10)).await.unwrap().reply.unwrap();
     node.shutdown().await.unwrap();
@@ -69,14 +70,16 @@ async fn a_compaction_excuses_it_only_for_a_while() {
     let folder = tempfile::tempdir().unwrap();
     let node = start(&folder).await;
     node.local().is_compacting.store(true, Ordering::Relaxed);
-    let (blocked, proposer) = (node.local().stores.ledger.block_writes().unwrap(), node.clone());
+    let blocked = node.local().stores.ledger.block_writes().unwrap();
+    let proposer = node.clone();
     // Applying blocks at the first entry that is due to be written to the file.
     let proposals = tokio::spawn(async move {
         for number in 0..=u64::MAX {
             let _ = proposer.propose(submit(number, 10)).await;
         }
     });
-    let is_stalled = || node.report().facts.findings.iter().any(|it| it.code == "member_stalled");
+    let is_stalled =
+        || node.report().facts.findings.iter().any(|finding| finding.code == "member_stalled");
     wait("both findings", || is_stalled() && node.is_hanging()).await;
     proposals.abort();
     drop(blocked);

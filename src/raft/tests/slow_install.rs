@@ -71,8 +71,11 @@ async fn wait(what: &str, is_met: impl FnMut() -> bool) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_slow_installation_is_reported_and_is_not_repeated() {
-    let (network, folder) = (InProcessNetwork::default(), tempfile::tempdir().unwrap());
-    let (ids, mut nodes, chunks) = ([1, 2, 3].map(NodeId), Vec::new(), Arc::<Chunks>::default());
+    let network = InProcessNetwork::default();
+    let folder = tempfile::tempdir().unwrap();
+    let ids = [1, 2, 3].map(NodeId);
+    let mut nodes = Vec::new();
+    let chunks = Arc::<Chunks>::default();
     for id in ids {
         let config = RaftConfig {
             snapshot_time_limit: Duration::from_millis(400),
@@ -92,7 +95,8 @@ async fn a_slow_installation_is_reported_and_is_not_repeated() {
     wait("all know the members", || nodes.iter().all(|node| node.members().len() == 3)).await;
     wait("a leader", || nodes.iter().any(|node| node.status().is_leading())).await;
     nodes.sort_by_key(|node| !node.status().is_leading());
-    let (leader, slow) = (&nodes[0], &nodes[2]);
+    let leader = &nodes[0];
+    let slow = &nodes[2];
     network.isolate(slow.node(), ids);
     for command in [register(), submit(1, 10), submit(2, 10)] {
         leader.propose(command).await.unwrap().reply.unwrap();
@@ -103,7 +107,7 @@ async fn a_slow_installation_is_reported_and_is_not_repeated() {
     let blocked = slow.local().stores.ledger.block_writes().unwrap();
     network.heal();
     let is_reported =
-        || slow.report().facts.findings.iter().any(|it| it.detail.contains("snapshot"));
+        || slow.report().facts.findings.iter().any(|finding| finding.detail.contains("snapshot"));
     wait("the finding", is_reported).await;
     wait("the installation", || slow.local().is_rewriting_ledger()).await;
     wait("its report", || {
@@ -112,7 +116,8 @@ async fn a_slow_installation_is_reported_and_is_not_repeated() {
     })
     .await;
     // The next snapshot becomes due, and the member needs longer than openraft would wait.
-    let (sent, asked) = (leader.status().snapshot, chunks.last.load(Ordering::Relaxed));
+    let sent = leader.status().snapshot;
+    let asked = chunks.last.load(Ordering::Relaxed);
     for number in 3..30 {
         leader.propose(submit(number, 10)).await.unwrap().reply.unwrap();
     }
@@ -130,7 +135,8 @@ async fn a_slow_installation_is_reported_and_is_not_repeated() {
 
 #[tokio::test]
 async fn the_part_of_a_snapshot_is_deleted_when_no_more_comes() {
-    let (id, folder) = (NodeId(2), tempfile::tempdir().unwrap());
+    let id = NodeId(2);
+    let folder = tempfile::tempdir().unwrap();
     let config = RaftConfig {
         snapshot_time_limit: Duration::from_millis(200),
         ..RaftConfig::new(id, folder.path())

@@ -97,7 +97,8 @@ impl PeerTransport for InProcessTransport {
         request: PeerRequest,
         time_limit: Duration,
     ) -> BoxFuture<'static, Result<PeerReply, TransportError>> {
-        let (network, from) = (self.network.clone(), self.node);
+        let network = self.network.clone();
+        let from = self.node;
         Box::pin(async move {
             let reply = tokio::time::timeout(time_limit, network.deliver(from, to, request)).await;
             reply.unwrap_or(Err(TransportError::TimedOut { to, time_limit }))

@@ -304,7 +304,7 @@ pub enum KeyReply {
     /// The receiver has stored the key.
     Held,
     /// A piece of the file, and the file's length.
-    Piece {
+    Chunk {
         /// Empty beyond the end of the file.
         #[serde(with = "serde_bytes")]
         bytes: Vec<u8>,
@@ -319,7 +319,7 @@ pub enum KeyReply {
         /// The blobs whose copy was found to be damaged. They are not in `missing`.
         damaged: Vec<BlobId>,
         /// The size of the largest upload that its disk takes.
-        room_bytes: u64,
+        free_bytes: u64,
     },
 }
 

@@ -20,9 +20,9 @@ fn worker() -> OwnCluster {
 }
 
 fn chosen(worker: &mut OwnCluster, clusters: &str) -> char {
-    let mut survey = Survey::default();
-    survey.add(replies(clusters));
-    worker.choose(&survey);
+    let mut discovery = Discovery::default();
+    discovery.add(replies(clusters));
+    worker.choose(&discovery);
     worker.id().and_then(|id| id.chars().next()).unwrap_or('-')
 }
 
@@ -44,7 +44,7 @@ fn a_worker_leaves_only_a_cluster_that_stays_silent_and_returns_to_its_majority(
     let addresses = worker.addresses();
     assert_eq!(chosen(&mut worker, "b--"), 'a');
     for (clusters, expected) in [("ba-", 'a'), ("---", 'a'), ("b--", 'b'), ("ba-", 'b')] {
-        worker.heard -= PATIENCE;
+        worker.heard -= WAIT_LIMIT;
         assert_eq!(chosen(&mut worker, clusters), expected, "{clusters}");
         assert!(worker.is_in_doubt() && worker.addresses() == addresses);
     }
@@ -55,10 +55,10 @@ fn a_worker_leaves_only_a_cluster_that_stays_silent_and_returns_to_its_majority(
 
 #[test]
 fn a_coordinator_with_several_addresses_counts_once() {
-    let mut survey = Survey::default();
-    survey.add([replies("b"), vec![("[::1]:9090".parse().unwrap(), None)]].concat());
-    survey.add(replies("baa"));
-    assert_eq!((survey.answers.len(), survey.silent), (3, 0));
+    let mut discovery = Discovery::default();
+    discovery.add([replies("b"), vec![("[::1]:9090".parse().unwrap(), None)]].concat());
+    discovery.add(replies("baa"));
+    assert_eq!((discovery.answers.len(), discovery.silent), (3, 0));
 }
 
 #[test]

@@ -196,7 +196,7 @@ pub(super) async fn accept(
     tls: Option<TlsMaterial>,
     out: mpsc::Sender<Accepted>,
 ) {
-    let places = Arc::new(Semaphore::new(CONNECTIONS_MAX));
+    let slots = Arc::new(Semaphore::new(CONNECTIONS_MAX));
     let preauth = UnauthenticatedSlots::new(PREAUTH_MAX);
     loop {
         let (stream, from) = tokio::select! {
@@ -206,9 +206,11 @@ pub(super) async fn accept(
             () = out.closed() => return,
         };
         let (slot, evicted) = preauth.admit(from.ip());
-        let (tls, out, places) = (tls.clone(), out.clone(), Arc::clone(&places));
+        let tls = tls.clone();
+        let out = out.clone();
+        let slots = Arc::clone(&slots);
         tokio::spawn(async move {
-            match let_in(stream, tls, places, slot, evicted).await {
+            match let_in(stream, tls, slots, slot, evicted).await {
                 Ok(accepted) => drop(out.send(accepted).await),
                 // A flood of unauthenticated connections must not flood the log as well.
                 Err(error) if error.kind() == io::ErrorKind::ConnectionAborted => {
@@ -226,7 +228,7 @@ pub(super) async fn accept(
 async fn let_in(
     stream: TcpStream,
     tls: Option<TlsMaterial>,
-    places: Arc<Semaphore>,
+    slots: Arc<Semaphore>,
     slot: Slot,
     mut evicted: Evicted,
 ) -> io::Result<Accepted> {
@@ -235,14 +237,14 @@ async fn let_in(
         greeted = tokio::time::timeout(CONNECT_LIMIT * 5, greet(stream, tls)) => greeted??,
         _ = &mut evicted => return Err(io::ErrorKind::ConnectionAborted.into()),
     };
-    let place_of_all =
-        places.try_acquire_owned().map_err(|_| io::Error::other("too many connections"))?;
+    let slot_of_all =
+        slots.try_acquire_owned().map_err(|_| io::Error::other("too many connections"))?;
     let peer = Peer { is_certified, slot: Arc::new(Mutex::new(Some(slot))) };
     if is_certified {
         peer.mark_authenticated();
     }
     let preauth_limits = Some(PreauthLimits { evicted, is_evicted: false, time_limit });
-    Ok(Accepted { io, peer, preauth_limits, _slot: place_of_all })
+    Ok(Accepted { io, peer, preauth_limits, _slot: slot_of_all })
 }
 
 /// Returns the connection, and whether it has shown an accepted certificate.

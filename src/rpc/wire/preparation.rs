@@ -4,7 +4,7 @@ use super::proto::prepare_request::News as Said;
 use super::{digest, malformed, proto, worker};
 use crate::worker_text::shown;
 use tonic::Status;
-use zkpnet_actors::coordinator::circuits::{PreparationCall, PreparationNews, PreparationReply};
+use zkpnet_actors::coordinator::circuits::{PreparationCall, PreparationReply, PreparationUpdate};
 use zkpnet_ledger::{CircuitId, Preparation, PreparationJob, TenantName};
 
 fn job(message: &proto::PreparationJob) -> Result<PreparationJob, Status> {
@@ -26,37 +26,38 @@ fn job_message(job: &PreparationJob) -> proto::PreparationJob {
 }
 
 pub(crate) fn call(request: proto::PrepareRequest) -> Result<PreparationCall, Status> {
-    let news = match request.news {
+    let update = match request.news {
         None => None,
-        Some(Said::Percent(percent)) => Some(PreparationNews::Percent(percent.min(100) as u8)),
+        Some(Said::Percent(percent)) => Some(PreparationUpdate::Percent(percent.min(100) as u8)),
         Some(Said::Failure(text)) => {
             let text = &text[..text.floor_char_boundary(Preparation::CAUSE_BYTES_MAX)];
-            Some(PreparationNews::Failed(shown(text)))
+            Some(PreparationUpdate::Failed(shown(text)))
         }
         Some(Said::Piece(proto::PointsPiece { digest: name, offset, bytes })) => {
-            Some(PreparationNews::Piece { digest: digest(&name, "piece.digest")?, offset, bytes })
+            Some(PreparationUpdate::Chunk { digest: digest(&name, "piece.digest")?, offset, bytes })
         }
     };
     Ok(PreparationCall {
         worker: worker(&request.worker)?,
         session: request.session,
         memory_bytes: request.memory_bytes,
-        news: request.job.as_ref().map(job).transpose()?.zip(news),
+        update: request.job.as_ref().map(job).transpose()?.zip(update),
     })
 }
 
 pub(crate) fn call_message(call: PreparationCall) -> proto::PrepareRequest {
-    let PreparationCall { worker, session, memory_bytes, news } = call;
-    let (job, news) = news.unzip();
-    let news = news.map(|news| match news {
-        PreparationNews::Percent(percent) => Said::Percent(percent.into()),
-        PreparationNews::Failed(cause) => Said::Failure(cause),
-        PreparationNews::Piece { digest, offset, bytes } => {
+    let PreparationCall { worker, session, memory_bytes, update } = call;
+    let (job, update) = update.unzip();
+    let update = update.map(|update| match update {
+        PreparationUpdate::Percent(percent) => Said::Percent(percent.into()),
+        PreparationUpdate::Failed(cause) => Said::Failure(cause),
+        PreparationUpdate::Chunk { digest, offset, bytes } => {
             Said::Piece(proto::PointsPiece { digest: digest.0.to_vec(), offset, bytes })
         }
     });
-    let (worker, job) = (worker.as_str().to_owned(), job.as_ref().map(job_message));
-    proto::PrepareRequest { worker, session, memory_bytes, job, news }
+    let worker = worker.as_str().to_owned();
+    let job = job.as_ref().map(job_message);
+    proto::PrepareRequest { worker, session, memory_bytes, job, news: update }
 }
 
 pub(crate) fn reply(message: &proto::PrepareReply) -> Option<PreparationReply> {

@@ -11,7 +11,7 @@ use zkpnet_actors::coordinator::worker_registry::{FetchWitness, LeadersWitness};
 use zkpnet_proof::circuit::Witness;
 
 /// The values in one message. So many stay in the processor's cache while they are copied.
-const PIECE_VALUES: usize = 4096;
+const CHUNK_VALUES: usize = 4096;
 /// More than any leader computes. It bounds the memory that a message can make a worker take.
 const WIRES_MAX: usize = 1 << 21;
 
@@ -51,18 +51,18 @@ fn whole(witness: &Arc<Witness>) -> proto::WitnessPiece {
     }
 }
 
-pub(crate) fn pieces(witness: &Arc<Witness>) -> impl Iterator<Item = proto::WitnessPiece> + use<> {
+pub(crate) fn chunks(witness: &Arc<Witness>) -> impl Iterator<Item = proto::WitnessPiece> + use<> {
     let mut rest = whole(witness);
     std::iter::from_fn(move || {
-        let values = rest.values.split_to(rest.values.len().min(32 * PIECE_VALUES));
+        let values = rest.values.split_to(rest.values.len().min(32 * CHUNK_VALUES));
         (!values.is_empty()).then(|| proto::WitnessPiece { values, ..rest.clone() })
     })
 }
 
 /// Adds a piece to the values before it. `None` if it is malformed.
-fn append(values: &mut Vec<[u8; 32]>, piece: &proto::WitnessPiece) -> Option<()> {
-    let (new, []) = piece.values.as_chunks() else { return None };
-    let wires = Some(piece.wires as usize).filter(|wires| *wires <= WIRES_MAX)?;
+fn append(values: &mut Vec<[u8; 32]>, chunk: &proto::WitnessPiece) -> Option<()> {
+    let (new, []) = chunk.values.as_chunks() else { return None };
+    let wires = Some(chunk.wires as usize).filter(|wires| *wires <= WIRES_MAX)?;
     let lacking = wires.checked_sub(values.len()).filter(|lacking| new.len() <= *lacking)?;
     values.reserve_exact(lacking);
     values.extend_from_slice(new);
@@ -76,12 +76,12 @@ fn finish(values: Vec<[u8; 32]>, last: &proto::WitnessPiece) -> Option<Arc<Witne
 
 /// `None` if the stream fails, ends early, or has no witness.
 pub(crate) async fn collect(
-    mut pieces: impl Stream<Item = Result<proto::WitnessPiece, Status>> + Unpin,
+    mut chunks: impl Stream<Item = Result<proto::WitnessPiece, Status>> + Unpin,
 ) -> Option<Arc<Witness>> {
     let mut values = Vec::new();
     let mut last = None;
-    while let Some(piece) = pieces.next().await {
-        append(&mut values, last.insert(piece.ok()?))?;
+    while let Some(chunk) = chunks.next().await {
+        append(&mut values, last.insert(chunk.ok()?))?;
     }
     finish(values, &last?)
 }
@@ -96,10 +96,10 @@ pub(super) fn offer_message(offer: &LeadersWitness) -> proto::assignment::Witnes
 /// A malformed witness is ignored, because the worker can compute it.
 pub(super) fn offer(message: proto::assignment::Witness) -> Option<LeadersWitness> {
     match message {
-        proto::assignment::Witness::Attached(piece) => {
+        proto::assignment::Witness::Attached(chunk) => {
             let mut values = Vec::new();
-            append(&mut values, &piece)?;
-            finish(values, &piece).map(LeadersWitness::Attached)
+            append(&mut values, &chunk)?;
+            finish(values, &chunk).map(LeadersWitness::Attached)
         }
         proto::assignment::Witness::CanFetchWitness(can) => {
             can.then_some(LeadersWitness::OnRequest)
@@ -122,29 +122,29 @@ mod tests {
         Arc::new(Witness::new("bls12-381".parse().unwrap(), values).unwrap())
     }
 
-    fn collected(pieces: &[proto::WitnessPiece]) -> Option<Arc<Witness>> {
-        collect(stream::iter(pieces.iter().cloned().map(Ok))).now_or_never().unwrap()
+    fn collected(chunks: &[proto::WitnessPiece]) -> Option<Arc<Witness>> {
+        collect(stream::iter(chunks.iter().cloned().map(Ok))).now_or_never().unwrap()
     }
 
     #[test]
     fn a_witness_arrives_whole_or_not_at_all() {
-        let sent = witness(2 * PIECE_VALUES as u32 + 1);
-        let all: Vec<_> = pieces(&sent).collect();
+        let sent = witness(2 * CHUNK_VALUES as u32 + 1);
+        let all: Vec<_> = chunks(&sent).collect();
         assert_eq!((all.len(), collected(&all)), (3, Some(sent)));
         assert_eq!(collected(&all[..2]), None);
         type Spoil = fn(&mut proto::WitnessPiece);
         let spoilt: [Spoil; 5] = [
-            |piece| piece.curve.clear(),
-            |piece| piece.wires = u32::MAX,
-            |piece| piece.wires -= 1,
-            |piece| piece.values.truncate(33),
-            |piece| piece.values = vec![0xff; 64].into(),
+            |chunk| chunk.curve.clear(),
+            |chunk| chunk.wires = u32::MAX,
+            |chunk| chunk.wires -= 1,
+            |chunk| chunk.values.truncate(33),
+            |chunk| chunk.values = vec![0xff; 64].into(),
         ];
         for spoil in spoilt {
-            let mut piece = whole(&witness(2));
-            spoil(&mut piece);
-            assert!(offer(proto::assignment::Witness::Attached(piece.clone())).is_none());
-            assert_eq!(collected(&[piece]), None);
+            let mut chunk = whole(&witness(2));
+            spoil(&mut chunk);
+            assert!(offer(proto::assignment::Witness::Attached(chunk.clone())).is_none());
+            assert_eq!(collected(&[chunk]), None);
         }
     }
 

@@ -16,9 +16,9 @@ use zkpnet_config::BucketConfig;
 use zkpnet_ledger::{BlobId, TenantId};
 
 /// So many bytes are written to the store at once.
-const PIECE_BYTES: usize = 1 << 20;
+const CHUNK_BYTES: usize = 1 << 20;
 /// How long a piece may take.
-const PIECE_LIMIT: Duration = Duration::from_secs(10);
+const CHUNK_LIMIT: Duration = Duration::from_secs(10);
 /// How long a bucket that has failed is left alone. Each try could delay a task by seconds.
 const PAUSE: Duration = Duration::from_secs(60);
 /// The pauses between the requests to a busy server. They are few, because a coordinator can send
@@ -79,11 +79,11 @@ impl Downloader {
         let request = request.map_err(|_| failed(&"the URL is not valid"))?;
         let mut pauses = RETRY_PAUSES.into_iter();
         loop {
-            let answer = self.client.begin(request.clone(), HEAD_LIMIT).await;
-            let answer = answer.map_err(|it| failed(&it))?;
-            match (answer.status().as_u16(), pauses.next()) {
+            let response = self.client.begin(request.clone(), HEAD_LIMIT).await;
+            let response = response.map_err(|error| failed(&error))?;
+            match (response.status().as_u16(), pauses.next()) {
                 (408 | 429 | 500.., Some(pause)) => tokio::time::sleep(pause).await,
-                _ => return Ok(answer),
+                _ => return Ok(response),
             }
         }
     }
@@ -95,8 +95,8 @@ impl Downloader {
         mut offset: u64,
         store: &Store,
     ) -> Result<(), DownloadError> {
-        let answer = self.begin(url, offset).await?;
-        match answer.status() {
+        let response = self.begin(url, offset).await?;
+        match response.status() {
             StatusCode::PARTIAL_CONTENT => {}
             StatusCode::OK if offset == 0 => {}
             StatusCode::NOT_FOUND | StatusCode::RANGE_NOT_SATISFIABLE => {
@@ -104,18 +104,18 @@ impl Downloader {
             }
             status => return Err(failed(&format!("it responds with {status}"))),
         }
-        let mut body = answer.into_body();
+        let mut body = response.into_body();
         let rest = body.size_hint().exact().ok_or_else(|| failed(&"it names no length"))?;
         let total = offset.saturating_add(rest);
         loop {
-            let piece = tokio::time::timeout(PIECE_LIMIT, next_piece(&mut body)).await;
-            let piece = piece.ok().flatten().ok_or_else(|| failed(&"the rest does not come"))?;
-            table::BUCKET_READ_BYTES.counter(&[]).increment(piece.len() as u64);
+            let chunk = tokio::time::timeout(CHUNK_LIMIT, next_chunk(&mut body)).await;
+            let chunk = chunk.ok().flatten().ok_or_else(|| failed(&"the rest does not come"))?;
+            table::BUCKET_READ_BYTES.counter(&[]).increment(chunk.len() as u64);
             // Another attempt of the same task may be fetching the same input.
             if let Holding::Here(_) = store.holding(id) {
                 return Ok(());
             }
-            match store.receive(id, TenantId::DEFAULT, offset, total, &piece)? {
+            match store.receive(id, TenantId::DEFAULT, offset, total, &chunk)? {
                 Progress::Complete(_) => return Ok(()),
                 Progress::Partial(received) => offset = received,
             }
@@ -128,11 +128,11 @@ fn failed(reason: &dyn ToString) -> DownloadError {
 }
 
 /// `None` if the body has ended or is cut off.
-async fn next_piece(body: &mut Incoming) -> Option<Vec<u8>> {
-    let mut piece = Vec::new();
-    while piece.len() < PIECE_BYTES {
+async fn next_chunk(body: &mut Incoming) -> Option<Vec<u8>> {
+    let mut chunk = Vec::new();
+    while chunk.len() < CHUNK_BYTES {
         let Some(frame) = body.frame().await else { break };
-        piece.extend_from_slice(&frame.ok()?.into_data().unwrap_or_default());
+        chunk.extend_from_slice(&frame.ok()?.into_data().unwrap_or_default());
     }
-    (!piece.is_empty()).then_some(piece)
+    (!chunk.is_empty()).then_some(chunk)
 }

@@ -35,7 +35,8 @@ impl From<object_store::Error> for BucketError {
         }
         let text = without_body(&cause.to_string());
         // For lists, `object_store` has the status only in a private type.
-        let is_refused = ["401 Unauthorized", "403 Forbidden"].iter().any(|it| text.contains(it));
+        let is_refused =
+            ["401 Unauthorized", "403 Forbidden"].iter().any(|status| text.contains(status));
         Self::Failed(match is_refused {
             true => format!(
                 "{text}; check the credentials, their permissions, bucket.region and the clock"
@@ -56,7 +57,8 @@ pub(super) fn without_body(text: &str) -> String {
     let (head, body) = text.split_at(text.find(['<', '{']).unwrap_or(text.len()));
     let code = body.split_once("<Code>").and_then(|(_, rest)| rest.split_once('<'));
     let text = format!("{head}{}", code.map_or("", |(code, _)| code));
-    let shown = text.trim_end_matches([':', ' ']).chars().filter(|it| !it.is_control());
+    let shown =
+        text.trim_end_matches([':', ' ']).chars().filter(|character| !character.is_control());
     shown.take(TEXT_CHARS_MAX).collect()
 }
 

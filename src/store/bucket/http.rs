@@ -1,6 +1,6 @@
 //! Lets `object_store` send its requests with the HTTP client of all other parts.
 
-use crate::PIECE_BYTES_MAX;
+use crate::CHUNK_BYTES_MAX;
 use http_body_util::BodyExt as _;
 use hyper::{Request, StatusCode};
 use object_store::ClientOptions;
@@ -15,7 +15,7 @@ use zkpnet_config::BucketConfig;
 const OPTIONS: HttpOptions = HttpOptions {
     connect_timeout: Duration::from_secs(3),
     idle_connections_max: 32,
-    answer_bytes_max: 2 * PIECE_BYTES_MAX,
+    answer_bytes_max: 2 * CHUNK_BYTES_MAX,
     uses_proxy: true,
 };
 /// How long a server may take to begin its response, after the request has had time to arrive.
@@ -66,7 +66,7 @@ impl HttpService for Connector {
         };
         let head = self.0.begin(Request::from_parts(parts, body), limit).await.map_err(failure)?;
         let mut whole =
-            self.0.read(head, limit + time_for(PIECE_BYTES_MAX)).await.map_err(failure)?;
+            self.0.read(head, limit + time_for(CHUNK_BYTES_MAX)).await.map_err(failure)?;
         // S3 responds to a stalled body with 400, which `object_store` does not retry.
         if whole.status() == StatusCode::BAD_REQUEST
             && String::from_utf8_lossy(whole.body()).contains("<Code>RequestTimeout</Code>")

@@ -2,7 +2,7 @@
 
 use super::requests::{QUICK_LIMIT, TRANSFER_LIMIT};
 use super::{Bucket, BucketError};
-use crate::{FILE_BYTES_CEILING, PIECE_BYTES_MAX};
+use crate::{CHUNK_BYTES_MAX, FILE_BYTES_CEILING};
 use futures_util::future::BoxFuture;
 use futures_util::{StreamExt as _, TryStreamExt as _};
 use object_store::path::Path;
@@ -24,7 +24,7 @@ const LIST_LIMIT: Duration = Duration::from_secs(300);
 const URL_LIFETIME: Duration = Duration::from_secs(3600);
 
 /// Some bytes of a blob, and the size of the whole.
-type Piece = (Vec<u8>, u64);
+type Chunk = (Vec<u8>, u64);
 
 #[derive(Debug, Serialize, Deserialize)]
 struct Marker {
@@ -61,10 +61,10 @@ impl Bucket {
     }
 }
 
-fn found<T>(answer: Result<T, BucketError>) -> Result<Option<T>, BucketError> {
-    match answer {
+fn found<T>(response: Result<T, BucketError>) -> Result<Option<T>, BucketError> {
+    match response {
         Err(BucketError::NotFound) => Ok(None),
-        answer => answer.map(Some),
+        response => response.map(Some),
     }
 }
 
@@ -131,7 +131,7 @@ impl Prefix {
         let marker =
             Marker { format: FORMAT, cluster: self.cluster.clone(), stamp: stamp.to_owned() };
         let content =
-            serde_json::to_vec(&marker).map_err(|it| BucketError::Failed(it.to_string()))?;
+            serde_json::to_vec(&marker).map_err(|error| BucketError::Failed(error.to_string()))?;
         let path = self.marker_path();
         self.bucket
             .request(QUICK_LIMIT, |s3| async move { s3.put(&path, content.into()).await.map(drop) })
@@ -146,7 +146,8 @@ impl Prefix {
 
     /// All blobs. Objects with other names are left out, so they are never deleted.
     pub async fn list(&self) -> Result<BTreeMap<Digest, Object>, BucketError> {
-        let (folder, own) = (self.files(), self.clone());
+        let folder = self.files();
+        let own = self.clone();
         let blob = move |meta: ObjectMeta| {
             let digest = meta.location.filename()?.parse::<Digest>().ok()?;
             (meta.location == own.path_of(digest)).then(|| (digest, Object::from(meta)))
@@ -163,14 +164,14 @@ impl Prefix {
         digest: Digest,
         offset: u64,
         bytes_max: usize,
-    ) -> Result<Option<Piece>, BucketError> {
-        let piece = match self.read_range(digest, offset, bytes_max).await {
+    ) -> Result<Option<Chunk>, BucketError> {
+        let chunk = match self.read_range(digest, offset, bytes_max).await {
             Err(error) if error.is_beyond_the_end() => None,
             Err(BucketError::NotFound) => return self.require_marker().await.map(|()| None),
-            piece => piece?,
+            chunk => chunk?,
         };
-        match piece {
-            Some(piece) => Ok(Some(piece)),
+        match chunk {
+            Some(chunk) => Ok(Some(chunk)),
             None => Ok(self.examine(digest).await?.map(|object| (Vec::new(), object.bytes))),
         }
     }
@@ -180,18 +181,18 @@ impl Prefix {
         digest: Digest,
         offset: u64,
         bytes_max: usize,
-    ) -> BoxFuture<'_, Result<Option<Piece>, BucketError>> {
+    ) -> BoxFuture<'_, Result<Option<Chunk>, BucketError>> {
         Box::pin(async move {
             if offset >= FILE_BYTES_CEILING {
                 return Ok(None);
             }
-            let (path, end) =
-                (self.path_of(digest), offset + bytes_max.min(PIECE_BYTES_MAX) as u64);
+            let path = self.path_of(digest);
+            let end = offset + bytes_max.min(CHUNK_BYTES_MAX) as u64;
             let read = self.bucket.transfer(TRANSFER_LIMIT, |s3| async move {
-                let answer =
+                let response =
                     s3.get_opts(&path, GetOptions::new().with_range(Some(offset..end))).await?;
-                let total = answer.meta.size;
-                Ok((Vec::from(answer.bytes().await?), total))
+                let total = response.meta.size;
+                Ok((Vec::from(response.bytes().await?), total))
             });
             let (bytes, total) = read.await?;
             table::BUCKET_READ_BYTES.counter(&[]).increment(bytes.len() as u64);
@@ -206,14 +207,15 @@ impl Prefix {
         digest: Digest,
         mut take: impl FnMut(&[u8]) -> Result<(), E>,
     ) -> Result<bool, E> {
-        let (mut hash, mut offset) = (Sha256::new(), 0);
+        let mut hash = Sha256::new();
+        let mut offset = 0;
         loop {
-            let read = self.bucket.block_on(self.read(digest, offset, PIECE_BYTES_MAX))?;
-            let Some((piece, total)) = read else { return Ok(false) };
-            hash.update(&piece);
-            take(&piece)?;
-            offset += piece.len() as u64;
-            if piece.is_empty() || offset >= total {
+            let read = self.bucket.block_on(self.read(digest, offset, CHUNK_BYTES_MAX))?;
+            let Some((chunk, total)) = read else { return Ok(false) };
+            hash.update(&chunk);
+            take(&chunk)?;
+            offset += chunk.len() as u64;
+            if chunk.is_empty() || offset >= total {
                 return Ok(Digest(hash.finalize().into()) == digest);
             }
         }

@@ -48,7 +48,8 @@ impl Clients {
         let builder = builder.with_retry(QUICK);
         let issuer = builder.clone().with_http_connector(for_credentials).build()?;
         let builder = builder.with_credentials(Arc::clone(issuer.credentials()));
-        let (quick, patient) = (builder.clone().build()?, builder.with_retry(PATIENT).build()?);
+        let quick = builder.clone().build()?;
+        let patient = builder.with_retry(PATIENT).build()?;
         Ok(Self { quick, patient, is_down: AtomicBool::new(false) })
     }
 }
@@ -62,9 +63,9 @@ impl Bucket {
     where
         F: Future<Output = object_store::Result<T>> + Send + 'static,
     {
-        let answer = self.detach(within(limit, send(self.clients.quick.clone()))).await;
-        self.clients.is_down.fetch_and(has_failed(&answer), Ordering::Relaxed);
-        answer
+        let response = self.detach(within(limit, send(self.clients.quick.clone()))).await;
+        self.clients.is_down.fetch_and(has_failed(&response), Ordering::Relaxed);
+        response
     }
 
     /// Sends a request of a transfer. During an outage it gives up as quickly as any other request.
@@ -80,22 +81,22 @@ impl Bucket {
         let is_down = clients.is_down.load(Ordering::Relaxed);
         let request = send(if is_down { &clients.quick } else { &clients.patient }.clone());
         self.detach(async move {
-            let answer = within(limit, request).await;
-            clients.is_down.store(has_failed(&answer), Ordering::Relaxed);
-            answer
+            let response = within(limit, request).await;
+            clients.is_down.store(has_failed(&response), Ordering::Relaxed);
+            response
         })
         .await
     }
 }
 
-const fn has_failed<T>(answer: &Result<T, BucketError>) -> bool {
-    matches!(answer, Err(BucketError::Failed(_)))
+const fn has_failed<T>(response: &Result<T, BucketError>) -> bool {
+    matches!(response, Err(BucketError::Failed(_)))
 }
 
 async fn within<T>(
     limit: Duration,
     request: impl Future<Output = object_store::Result<T>>,
 ) -> Result<T, BucketError> {
-    let answer = tokio::time::timeout(limit, request).await;
-    Ok(answer.map_err(|_| BucketError::Failed(format!("no response within {limit:?}")))??)
+    let response = tokio::time::timeout(limit, request).await;
+    Ok(response.map_err(|_| BucketError::Failed(format!("no response within {limit:?}")))??)
 }

@@ -11,8 +11,8 @@ impl Bucket {
     /// Uses a prefix of no cluster, and leaves it empty. Blocks. The error names the first step
     /// that fails.
     pub fn try_out(&self) -> Result<(), (&'static str, BucketError)> {
-        let (prefix, name) =
-            (self.prefix_of(&format!("doctor-{}", uuid::Uuid::new_v4())), Digest::ZERO);
+        let prefix = self.prefix_of(&format!("doctor-{}", uuid::Uuid::new_v4()));
+        let name = Digest::ZERO;
         let [whole, parts] = [(); 2].map(|()| prefix.path_of(name));
         let write = |s3: AmazonS3| async move { s3.put(&whole, "zkpnet".into()).await };
         let begin_and_abort = |s3: AmazonS3| async move {

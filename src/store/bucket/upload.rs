@@ -4,7 +4,7 @@
 use super::http::COMPLETE_LIMIT;
 use super::requests::{QUICK_LIMIT, TRANSFER_LIMIT};
 use super::{BucketError, Prefix};
-use crate::{PIECE_BYTES_MAX, Pin};
+use crate::{CHUNK_BYTES_MAX, Pin};
 use futures_util::{StreamExt as _, TryStreamExt as _};
 use object_store::multipart::{MultipartStore as _, PartId};
 use object_store::{MultipartId, ObjectStoreExt as _};
@@ -16,7 +16,7 @@ use tokio::sync::OwnedSemaphorePermit;
 use zkpnet_ledger::Digest;
 
 /// S3 wants at least 5 MiB in a part, and at most 10,000 parts.
-const PART_BYTES: u64 = PIECE_BYTES_MAX as u64;
+const PART_BYTES: u64 = CHUNK_BYTES_MAX as u64;
 /// How many parts of one blob are sent at once. The other places stay free for inputs.
 const PARTS_AT_ONCE: usize = 4;
 
@@ -54,7 +54,8 @@ impl Source {
 impl Prefix {
     /// Returns when the server has confirmed the whole object.
     pub async fn upload(&self, blob: Arc<Pin>) -> Result<(), BucketError> {
-        let (digest, pinned) = (blob.digest(), Arc::clone(&blob));
+        let digest = blob.digest();
+        let pinned = Arc::clone(&blob);
         let source = self.on_disk(move || Source::open(&pinned)).await?;
         let path = self.path_of(digest);
         if source.bytes_left <= PART_BYTES {
@@ -80,7 +81,8 @@ impl Prefix {
     }
 
     async fn send_parts(&self, source: Source, id: &MultipartId) -> Result<(), BucketError> {
-        let (digest, path) = (source.digest, self.path_of(source.digest));
+        let digest = source.digest;
+        let path = self.path_of(source.digest);
         let parts = futures_util::stream::try_unfold(source, |source| async move {
             match source.bytes_left {
                 0 => Ok(None),
@@ -88,7 +90,8 @@ impl Prefix {
             }
         });
         let send = |(number, part): (usize, Result<Part, BucketError>)| {
-            let (path, id) = (path.clone(), id.clone());
+            let path = path.clone();
+            let id = id.clone();
             async move {
                 let Part(bytes, permit) = part?;
                 let put = self.bucket.transfer(TRANSFER_LIMIT, |s3| async move {

@@ -66,7 +66,8 @@ impl Prefix {
     }
 
     pub async fn deleted_blobs(&self) -> Result<DeletedBlobs, BucketError> {
-        let (mut found, mut current) = (DeletedBlobs::default(), Vec::new());
+        let mut found = DeletedBlobs::default();
+        let mut current = Vec::new();
         let mut page = Page::default();
         for _ in 0..PAGES_MAX {
             page = self.page_after(page).await?;
@@ -117,7 +118,8 @@ impl Prefix {
     ) -> Result<bool, BucketError> {
         if let Some(version) = versions.first() {
             let options = GetOptions::new().with_version(Some(version.clone()));
-            let (path, options) = (self.path_of(digest), options.with_range(Some(0..HEAD_BYTES)));
+            let path = self.path_of(digest);
+            let options = options.with_range(Some(0..HEAD_BYTES));
             let head = self.bucket.request(QUICK_LIMIT, |s3| async move {
                 s3.get_opts(&path, options).await?.bytes().await
             });
@@ -145,7 +147,8 @@ impl Prefix {
         path: Path,
         query: Vec<(&'static str, String)>,
     ) -> Result<Bytes, BucketError> {
-        let (options, signed) = (SignedUrlOptions::new().with_query(query), method.clone());
+        let options = SignedUrlOptions::new().with_query(query);
+        let signed = method.clone();
         let url = self.bucket.request(QUICK_LIMIT, |s3| async move {
             s3.signed_url_opts(signed, &path, SIGNATURE_LIFETIME, &options).await
         });

@@ -143,7 +143,8 @@ fn the_same_randomness_makes_the_same_key_and_other_randomness_another() {
 fn a_truncated_extended_or_altered_key_file_is_an_error_that_names_it_and_the_remedy() {
     for layout in LAYOUTS {
         let (_folder, store, digest) = filled(layout);
-        let (path, whole) = (store.content_path(id_of(&digest)), bytes_of(shared_key()));
+        let path = store.content_path(id_of(&digest));
+        let whole = bytes_of(shared_key());
         let mut altered = whole.clone();
         altered[whole.len() / 2] ^= 1;
         let extended = [&whole[..], b"x"].concat();
@@ -170,8 +171,8 @@ fn a_damaged_key_is_set_aside_until_a_sound_copy_arrives_in_pieces() {
         );
         let mut blob = sender.outgoing(&digest).unwrap();
         for (offset, bytes_max) in [(0, 1_000), (1_000, 4_000), (5_000, usize::MAX)] {
-            let (piece, total) = blob.read(offset, bytes_max).unwrap();
-            store.receive(id, TenantId::DEFAULT, offset, total, &piece).unwrap();
+            let (chunk, total) = blob.read(offset, bytes_max).unwrap();
+            store.receive(id, TenantId::DEFAULT, offset, total, &chunk).unwrap();
         }
         store.open(id).unwrap();
         assert!(store.has(&digest), "a key that is received becomes a blob");
@@ -209,7 +210,8 @@ fn a_key_whose_halves_do_not_belong_together_is_refused_where_it_comes_from_else
     let changes: [(&str, Change); 2] =
         [("beta", |key| key.vk.beta_g1 = key.l[0]), ("delta", |key| key.vk.delta_g1 = key.l[0])];
     for ((name, change), layout) in changes.into_iter().zip(LAYOUTS) {
-        let ((_folder, store), key) = (empty(), altered(change));
+        let (_folder, store) = empty();
+        let key = altered(change);
         let refused = store.accept_key(&key.digest(), &bytes_of(&key)).unwrap_err().to_string();
         assert!(refused.contains(&format!("its {name} in G1 is not that in G2")), "{refused}");
         // As if the key had been put into the folder by hand.

@@ -97,7 +97,8 @@ fn an_unreadable_manifest_hides_no_key_that_can_be_read_and_lets_no_missing_key_
 fn a_manifest_that_cannot_be_used_is_an_error_that_names_it() {
     let (_folder, store, digest) = filled(KeyLayout::Pair);
     let path = store.pair_file(&digest, "json");
-    let (text, other) = (fs::read_to_string(&path).unwrap(), Digest::of(b"").to_string());
+    let text = fs::read_to_string(&path).unwrap();
+    let other = Digest::of(b"").to_string();
     let damaged = [
         String::new(),
         text[..text.len() / 2].to_owned(),

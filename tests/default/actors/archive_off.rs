@@ -43,8 +43,9 @@ async fn a_leader_without_a_database_keeps_what_is_to_be_archived_until_an_opera
 #[actix_rt::test]
 #[ignore = "needs PostgreSQL"]
 async fn a_leader_without_a_database_hands_over_to_a_member_that_has_one() {
-    let (server, folder, network) =
-        (server(), tempfile::tempdir().unwrap(), InProcessNetwork::default());
+    let server = server();
+    let folder = tempfile::tempdir().unwrap();
+    let network = InProcessNetwork::default();
     let mut rigs = Vec::new();
     for number in 1..=3 {
         let archive = (number == 3).then(|| archive(&server, 100));

@@ -9,7 +9,7 @@ use std::time::Duration;
 use zkpnet_actors::coordinator::archivist::ArchiveParts;
 use zkpnet_actors::coordinator::raft_node::Consistency;
 use zkpnet_actors::coordinator::tasks::{
-    Cancel, GetTask, ListPlace, ListTasks, Submit, TaskError, TaskView,
+    Cancel, GetTask, ListPosition, ListTasks, Submit, TaskError, TaskView,
 };
 use zkpnet_archive::{ArchiveSettings, ArchiveStore, RetentionRules};
 use zkpnet_ledger::{
@@ -72,17 +72,19 @@ async fn forgotten(rig: &Rig, task: TaskId) {
 async fn list(
     rig: &Rig,
     filter: &TaskFilter,
-    before: Option<ListPlace>,
+    before: Option<ListPosition>,
     limit: u16,
-) -> (Vec<Task>, Option<ListPlace>) {
-    let (tenant, consistency) = (TenantId::DEFAULT, Consistency::Linearizable);
+) -> (Vec<Task>, Option<ListPosition>) {
+    let tenant = TenantId::DEFAULT;
+    let consistency = Consistency::Linearizable;
     let request = ListTasks { tenant, filter: filter.clone(), before, limit, consistency };
     let page = rig.tasks.list(request).await.unwrap();
     (page.tasks, page.next_before)
 }
 
 async fn get(rig: &Rig, task: TaskId) -> Result<TaskView, TaskError> {
-    let (tenant, consistency) = (TenantId::DEFAULT, Consistency::Linearizable);
+    let tenant = TenantId::DEFAULT;
+    let consistency = Consistency::Linearizable;
     rig.tasks.get(GetTask { tenant, task, consistency }).await
 }
 
@@ -92,7 +94,9 @@ pub(crate) async fn cancel(rig: &Rig, task: TaskId) -> Result<(), TaskError> {
 
 /// A task as the archive stores it, without the fields that only the ledger needs.
 fn archived(task: &Task) -> Task {
-    let (changed_in, is_unread, input_tag) = (None, false, None);
+    let changed_in = None;
+    let is_unread = false;
+    let input_tag = None;
     Task {
         idempotency_keys: Vec::new(),
         measured: Vec::new(),
@@ -106,7 +110,8 @@ fn archived(task: &Task) -> Task {
 #[actix_rt::test]
 #[ignore = "needs PostgreSQL"]
 async fn a_task_that_the_ledger_forgot_is_answered_from_the_archive_as_it_ended() {
-    let (server, folder) = (server(), tempfile::tempdir().unwrap());
+    let server = server();
+    let folder = tempfile::tempdir().unwrap();
     let rig = rig(folder.path(), Some(archive(&server, 100))).await;
     let mut request = submission(1);
     request.idempotency_key = Some(IdempotencyKey::new("a-key-of-the-client").unwrap());
@@ -129,7 +134,8 @@ async fn a_task_that_the_ledger_forgot_is_answered_from_the_archive_as_it_ended(
 #[actix_rt::test]
 #[ignore = "needs PostgreSQL"]
 async fn a_deleted_task_leaves_the_archive_even_if_that_is_away_at_the_time() {
-    let (mut server, folder) = (server(), tempfile::tempdir().unwrap());
+    let mut server = server();
+    let folder = tempfile::tempdir().unwrap();
     let rig = rig(folder.path(), Some(archive(&server, 100))).await;
     let (tenant, of_other) = tenant_with_archived_task(&rig, "other").await;
     let refused = rig.tasks.delete(TenantId::DEFAULT, of_other).await;
@@ -150,7 +156,8 @@ async fn a_deleted_task_leaves_the_archive_even_if_that_is_away_at_the_time() {
 /// Creates a tenant, and a task of it that only the archive has.
 async fn tenant_with_archived_task(rig: &Rig, name: &str) -> (TenantId, TaskId) {
     rig.newest_rules().await;
-    let (name, quota) = (TenantName::new(name).unwrap(), Quota::default());
+    let name = TenantName::new(name).unwrap();
+    let quota = Quota::default();
     let add = Command::AddTenant { name, quota, at: rig.node.now() };
     let reply = rig.node.propose(add).await.unwrap().reply;
     let Ok(Reply::TenantAdded(tenant)) = reply else { panic!("{reply:?}") };
@@ -162,7 +169,8 @@ async fn tenant_with_archived_task(rig: &Rig, name: &str) -> (TenantId, TaskId) 
 #[actix_rt::test]
 #[ignore = "needs PostgreSQL"]
 async fn a_tenant_sees_no_task_of_an_earlier_cluster_in_which_another_had_its_number() {
-    let (server, folders) = (server(), [(); 2].map(|()| tempfile::tempdir().unwrap()));
+    let server = server();
+    let folders = [(); 2].map(|()| tempfile::tempdir().unwrap());
     let [earlier, later] = &folders;
     let former = rig(earlier.path(), Some(archive(&server, 100))).await;
     let (hospital, foreign) = tenant_with_archived_task(&former, "hospital").await;
@@ -184,7 +192,8 @@ async fn a_tenant_sees_no_task_of_an_earlier_cluster_in_which_another_had_its_nu
 #[actix_rt::test]
 #[ignore = "needs PostgreSQL"]
 async fn while_postgresql_is_away_tasks_end_and_afterwards_they_are_archived() {
-    let (mut server, folder) = (server(), tempfile::tempdir().unwrap());
+    let mut server = server();
+    let folder = tempfile::tempdir().unwrap();
     let rig = rig(folder.path(), Some(archive(&server, 100))).await;
     let first = rig.submit(1).await;
     rig.ended(first).await;
@@ -237,7 +246,8 @@ async fn while_postgresql_is_away_tasks_end_and_afterwards_they_are_archived() {
 #[actix_rt::test]
 #[ignore = "needs PostgreSQL"]
 async fn an_archive_that_is_too_far_behind_stops_submissions_and_nothing_else() {
-    let (mut server, folder) = (server(), tempfile::tempdir().unwrap());
+    let mut server = server();
+    let folder = tempfile::tempdir().unwrap();
     server.stop(Stop::Fast);
     // A circuit and a worker already wait to be archived.
     let rig = rig(folder.path(), Some(archive(&server, 4))).await;
@@ -267,7 +277,8 @@ async fn an_archive_that_is_too_far_behind_stops_submissions_and_nothing_else() 
 #[actix_rt::test]
 #[ignore = "needs PostgreSQL"]
 async fn a_database_that_was_put_back_gets_again_what_the_ledger_still_has() {
-    let (server, folder) = (server(), tempfile::tempdir().unwrap());
+    let server = server();
+    let folder = tempfile::tempdir().unwrap();
     let policy = Policy { retention_count: 100, retention_min_ms: 0, ..quick_policy() };
     let options = Options { policy, archive: Some(archive(&server, 100)), ..Options::default() };
     let rig = Rig::single_with(folder.path(), Worker::None, options).await;
@@ -284,7 +295,8 @@ async fn a_database_that_was_put_back_gets_again_what_the_ledger_still_has() {
 #[actix_rt::test]
 #[ignore = "needs PostgreSQL"]
 async fn what_the_ledger_forgot_and_a_database_lost_is_unknown_and_everything_else_goes_on() {
-    let (server, folder) = (server(), tempfile::tempdir().unwrap());
+    let server = server();
+    let folder = tempfile::tempdir().unwrap();
     let policy = Policy { retention_count: 0, retention_min_ms: 0, ..quick_policy() };
     let options = Options { policy, archive: Some(archive(&server, 100)), ..Options::default() };
     let rig = Rig::single_with(folder.path(), Worker::None, options).await;
@@ -328,7 +340,8 @@ async fn what_the_ledger_forgot_and_a_database_lost_is_unknown_and_everything_el
 #[actix_rt::test]
 #[ignore = "needs PostgreSQL"]
 async fn with_another_database_in_the_place_of_the_first_lists_show_what_the_ledger_has() {
-    let (server, folder) = (server(), tempfile::tempdir().unwrap());
+    let server = server();
+    let folder = tempfile::tempdir().unwrap();
     let policy = Policy { retention_count: 100, retention_min_ms: 0, ..quick_policy() };
     let options = Options { policy, archive: Some(archive(&server, 100)), ..Options::default() };
     let rig = Rig::single_with(folder.path(), Worker::None, options).await;
@@ -363,7 +376,8 @@ async fn with_another_database_in_the_place_of_the_first_lists_show_what_the_led
 #[actix_rt::test]
 #[ignore = "needs PostgreSQL"]
 async fn a_server_that_is_too_slow_for_a_whole_batch_gets_smaller_ones() {
-    let (server, folder) = (server(), tempfile::tempdir().unwrap());
+    let server = server();
+    let folder = tempfile::tempdir().unwrap();
     let settings = ArchiveSettings {
         statement_timeout: Duration::from_millis(400),
         ..server.settings(DATABASE)
@@ -396,7 +410,8 @@ async fn a_server_that_is_too_slow_for_a_whole_batch_gets_smaller_ones() {
 #[actix_rt::test]
 #[ignore = "needs PostgreSQL"]
 async fn to_withdraw_a_withdrawn_task_is_as_harmless_in_the_archive_as_in_the_ledger() {
-    let (server, folder) = (server(), tempfile::tempdir().unwrap());
+    let server = server();
+    let folder = tempfile::tempdir().unwrap();
     let policy = Policy { retention_count: 0, retention_min_ms: 0, ..quick_policy() };
     let options = Options { policy, archive: Some(archive(&server, 100)), ..Options::default() };
     let rig = Rig::single_with(folder.path(), Worker::None, options).await;
@@ -410,7 +425,8 @@ async fn to_withdraw_a_withdrawn_task_is_as_harmless_in_the_archive_as_in_the_le
 #[actix_rt::test]
 #[ignore = "needs PostgreSQL"]
 async fn what_had_finished_before_there_was_an_archive_is_archived() {
-    let (server, folder) = (server(), tempfile::tempdir().unwrap());
+    let server = server();
+    let folder = tempfile::tempdir().unwrap();
     let policy = Policy { retention_count: 1_000, retention_min_ms: 0, ..quick_policy() };
     let options = |archive| Options { policy: policy.clone(), archive, ..Options::default() };
     let rig = Rig::single_with(folder.path(), Worker::None, options(None)).await;

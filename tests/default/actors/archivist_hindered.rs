@@ -27,7 +27,8 @@ async fn told(rig: &Rig, what: &str, error: impl Fn(ArchiveView) -> Option<Strin
 #[actix_rt::test]
 #[ignore = "needs PostgreSQL"]
 async fn a_role_that_may_not_delete_archives_at_full_pace_and_the_health_tells() {
-    let (server, folder) = (server(), tempfile::tempdir().unwrap());
+    let server = server();
+    let folder = tempfile::tempdir().unwrap();
     ArchiveStore::open(server.settings(DATABASE)).unwrap().migrate().await.unwrap();
     server.sql(
         DATABASE,
@@ -50,9 +51,10 @@ async fn a_role_that_may_not_delete_archives_at_full_pace_and_the_health_tells()
     let policy = Policy { retention_count: 1_000, retention_min_ms: 0, ..quick_policy() };
     let options = Options { policy, archive: Some(parts), ..Options::default() };
     let rig = Rig::single_with(folder.path(), Worker::None, options).await;
-    let error =
-        told(&rig, "the health report shows the failed upkeep", |archive| archive.upkeep_error)
-            .await;
+    let error = told(&rig, "the health report shows the failed upkeep", |archive| {
+        archive.maintenance_error
+    })
+    .await;
     assert!(error.contains("42501") && error.contains("remove old tasks"), "{error}");
     // With one task in each round and a pause after it, sixty tasks would take minutes.
     for _ in 0..60 {
@@ -62,7 +64,7 @@ async fn a_role_that_may_not_delete_archives_at_full_pace_and_the_health_tells()
     archived_all(&rig).await;
     let archive = view(&rig).await;
     assert_eq!((archive.is_up, archive.error.as_deref()), (true, None), "archiving itself goes on");
-    assert!(archive.upkeep_error.is_some(), "and the upkeep does not");
+    assert!(archive.maintenance_error.is_some(), "and the upkeep does not");
     assert_eq!(server.sql(DATABASE, "SELECT count(*) FROM tasks"), "60");
     server.sql(DATABASE, "GRANT DELETE ON tasks TO writer");
     poll_until("old tasks are removed", async || {
@@ -70,7 +72,7 @@ async fn a_role_that_may_not_delete_archives_at_full_pace_and_the_health_tells()
     })
     .await;
     poll_until("the health report shows no error", async || {
-        view(&rig).await.upkeep_error.is_none().then_some(())
+        view(&rig).await.maintenance_error.is_none().then_some(())
     })
     .await;
     rig.stop().await;
@@ -79,7 +81,8 @@ async fn a_role_that_may_not_delete_archives_at_full_pace_and_the_health_tells()
 #[actix_rt::test]
 #[ignore = "needs PostgreSQL"]
 async fn a_ledger_that_refuses_the_archivist_is_told() {
-    let (server, folder) = (server(), tempfile::tempdir().unwrap());
+    let server = server();
+    let folder = tempfile::tempdir().unwrap();
     // The ledger refuses such a policy.
     let options = Options { archive: Some(archive(&server, 0)), ..Options::default() };
     let rig = Rig::single_with(folder.path(), Worker::None, options).await;
@@ -133,7 +136,8 @@ fn put_bodies(store: &Path, bodies: &[(Vec<u8>, Vec<u8>)]) {
 #[actix_rt::test]
 #[ignore = "needs PostgreSQL"]
 async fn a_proof_that_the_store_lacks_is_told_with_its_task_until_it_is_there() {
-    let (mut server, folder) = (server(), tempfile::tempdir().unwrap());
+    let mut server = server();
+    let folder = tempfile::tempdir().unwrap();
     server.stop(Stop::Fast);
     let options = || Options { archive: Some(archive(&server, 1_000)), ..Options::default() };
     let rig = Rig::single_with(folder.path(), Worker::Session(real_prover()), options()).await;

@@ -8,7 +8,7 @@ use std::time::Duration;
 use tempfile::TempDir;
 use zkpnet_actors::coordinator::circuits::{big_endian, registration};
 use zkpnet_actors::coordinator::tasks::Statement;
-use zkpnet_actors::coordinator::worker_registry::{Assignment, News, WorkerStanding};
+use zkpnet_actors::coordinator::worker_registry::{Assignment, AttemptUpdate, WorkerStatus};
 use zkpnet_ledger::{
     AttemptEnd, CircuitId, Command, Digest, FailureCause, FailureKind, FailureReason, FileRef,
     Ledger, TaskId, TaskState, TaskStatus, UserCircuit,
@@ -110,10 +110,10 @@ impl CircuitNode {
     }
 
     /// Says that the input is wrong, with the self-test that the protocol prescribes.
-    fn verdict(&self, assignment: &Assignment) -> News {
+    fn verdict(&self, assignment: &Assignment) -> AttemptUpdate {
         let challenge = (assignment.task.0.as_u64_pair().1 / 2) ^ u64::from(assignment.attempt.0);
         let cause = FailureCause::new(FailureKind::WitnessUnsatisfied, "as planned");
-        News::Verdict { cause, self_test: self.prover.self_test(challenge).unwrap() }
+        AttemptUpdate::Verdict { cause, self_test: self.prover.self_test(challenge).unwrap() }
     }
 
     /// Waits until the worker is paused. Returns the reason.
@@ -127,8 +127,8 @@ impl CircuitNode {
     }
 }
 
-fn proven(proof: Vec<u8>) -> News {
-    News::Proven { proof, proving: Duration::from_millis(1), checked: None }
+fn proven(proof: Vec<u8>) -> AttemptUpdate {
+    AttemptUpdate::Proven { proof, proving: Duration::from_millis(1), checked: None }
 }
 
 #[actix_rt::test]
@@ -137,7 +137,8 @@ async fn the_valid_proof_of_another_task_is_refused_and_its_worker_is_blamed() {
     let mut cheat = Hand::join(&node.rig, "cheat", 1).await;
     let first = node.submit(18, &[], 1).await;
     let assignment = cheat.assignment().await;
-    let (lease, other_proof) = (lease_of(&assignment), node.proof(assignment));
+    let lease = lease_of(&assignment);
+    let other_proof = node.proof(assignment);
     cheat.report(lease, proven(other_proof.clone())).await.unwrap();
     let output = node.rig.ended(first).await.task.public_inputs[0];
     let mut relabelled = other_proof.clone();
@@ -150,7 +151,8 @@ async fn the_valid_proof_of_another_task_is_refused_and_its_worker_is_blamed() {
             let lease = lease_of(&cheat.assignment().await);
             cheat.report(lease, proven(forged.clone())).await.unwrap();
             let record = node.rig.view(task).await.task;
-            let attempt = record.attempts.iter().find(|it| it.attempt == lease.1).unwrap();
+            let attempt =
+                record.attempts.iter().find(|attempt| attempt.attempt == lease.1).unwrap();
             let Some((_, AttemptEnd::Failed(cause))) = &attempt.end else { panic!("{record:?}") };
             assert_eq!(cause.kind, FailureKind::InvalidProof);
         }
@@ -158,7 +160,7 @@ async fn the_valid_proof_of_another_task_is_refused_and_its_worker_is_blamed() {
         cheat.drain().await.unwrap();
         // The pause follows the failure's commit, so another lease can come between them.
         if let Some(lease) = node.rig.view(task).await.task.lease() {
-            cheat.report((task, lease.attempt), News::GivenBack).await.unwrap();
+            cheat.report((task, lease.attempt), AttemptUpdate::GivenBack).await.unwrap();
         }
         // This worker proves the task, and cheats in the next round.
         cheat = Hand::join(&node.rig, &format!("next-{}", outputs.len()), 1).await;
@@ -176,7 +178,7 @@ async fn a_worker_is_blamed_when_another_proves_the_tasks_that_it_has_condemned(
     let mut liar = Hand::join(&node.rig, "a-liar", 1).await;
     let mut healthy = Hand::join(&node.rig, "healthy", 1).await;
     for years in 1..=3 {
-        assert_eq!(liar.beat(&[]).await.unwrap(), WorkerStanding::Active);
+        assert_eq!(liar.beat(&[]).await.unwrap(), WorkerStatus::Active);
         let task = node.submit(years, &[], 1).await;
         let assignment = liar.assignment().await;
         liar.report(lease_of(&assignment), node.verdict(&assignment)).await.unwrap();
@@ -206,7 +208,7 @@ async fn a_circuit_that_fails_on_the_only_worker_is_paused_there_and_holds_up_no
             break assignment;
         }
         let cause = FailureCause::new(FailureKind::ProverError, "as planned");
-        only.report(lease_of(&assignment), News::Failed(cause)).await.unwrap();
+        only.report(lease_of(&assignment), AttemptUpdate::Failed(cause)).await.unwrap();
         failures += 1;
     };
     // The pause follows the failure's commit, so other leases can come between them.
@@ -235,10 +237,10 @@ async fn a_lone_verdict_stands_only_with_a_self_test_for_its_own_lease() {
 
     let task = node.submit(2, &[], 1).await;
     let cause = FailureCause::new(FailureKind::CircuitUnusable, "as planned");
-    let untested = News::Verdict { cause, self_test: Vec::new() };
-    for news in [verdict.clone(), untested, verdict] {
+    let untested = AttemptUpdate::Verdict { cause, self_test: Vec::new() };
+    for update in [verdict.clone(), untested, verdict] {
         let lease = lease_of(&lone.assignment().await);
-        lone.report(lease, news).await.unwrap();
+        lone.report(lease, update).await.unwrap();
     }
     assert_eq!(node.paused(&lone).await, "self_test_failed");
     let record = node.rig.view(task).await.task;
@@ -253,7 +255,8 @@ async fn a_new_leader_waits_for_the_second_worker_to_register() {
     let healthy = Hand::join(&node.rig, "healthy", 1).await;
     node.rig.stop().await;
     node.rig = Rig::single(node.folder.path(), Worker::None, LONG_LEASE).await;
-    let (mut liar, mut healthy) = (liar.at(&node.rig), healthy.at(&node.rig));
+    let mut liar = liar.at(&node.rig);
+    let mut healthy = healthy.at(&node.rig);
     liar.register(1).await.unwrap();
     let task = node.submit(1, &[], 1).await;
     for round in 1..=3 {
@@ -282,8 +285,10 @@ async fn older_workers_confirm_each_other_and_are_not_paused() {
         let task = node.submit(1, &[], 1).await;
         for hand in &mut hands {
             let lease = lease_of(&hand.assignment().await);
-            hand.report(lease, News::Failed(FailureCause::new(reported, "why"))).await.unwrap();
-            assert_eq!(hand.beat(&[]).await.unwrap(), WorkerStanding::Active);
+            hand.report(lease, AttemptUpdate::Failed(FailureCause::new(reported, "why")))
+                .await
+                .unwrap();
+            assert_eq!(hand.beat(&[]).await.unwrap(), WorkerStatus::Active);
         }
         let expected = FailureReason::Permanent(FailureCause::new(recorded, "why"));
         let state = node.rig.view(task).await.task.state;

@@ -7,7 +7,7 @@ use crate::actors::support::{
 use crate::actors::workers::{Hand, lease_of};
 use std::time::{Duration, Instant};
 use zkpnet_actors::coordinator::tasks::TaskError;
-use zkpnet_actors::coordinator::worker_registry::{News, WorkerError};
+use zkpnet_actors::coordinator::worker_registry::{AttemptUpdate, WorkerError};
 use zkpnet_ledger::{FailureCause, FailureKind, Ledger, Policy, Record, TaskStatus};
 use zkpnet_raft::{InProcessNetwork, NodeId, Role};
 
@@ -33,7 +33,7 @@ async fn leader(rigs: &[Rig], may: impl Fn(usize) -> bool) -> usize {
             let status = rig.raft.status();
             status.is_confirmed_leader(LIMIT) && rig.scheduler.is_enabled()
         };
-        rigs.iter().enumerate().position(|(place, rig)| may(place) && leads(rig))
+        rigs.iter().enumerate().position(|(position, rig)| may(position) && leads(rig))
     })
     .await
 }
@@ -57,7 +57,7 @@ async fn an_isolated_leader_that_goes_on_for_a_lease_does_no_harm() {
         std::mem::swap(&mut first, &mut second);
     }
     let cause = FailureCause::new(FailureKind::ProverError, "as planned");
-    hand.report(lease_of(&second), News::Failed(cause)).await.unwrap();
+    hand.report(lease_of(&second), AttemptUpdate::Failed(cause)).await.unwrap();
 
     network.isolate(NodeId(old as u64 + 1), (1..=3).map(NodeId));
     let log_at_isolation = rigs[old].raft.status().last_log;
@@ -71,7 +71,7 @@ async fn an_isolated_leader_that_goes_on_for_a_lease_does_no_harm() {
         (rigs[old].raft.status().last_log > log_at_isolation).then_some(())
     })
     .await;
-    let new = leader(&rigs, |place| place != old).await;
+    let new = leader(&rigs, |position| position != old).await;
     poll_until("the old leader has noticed", async || {
         let _ = hand.beat(&[lease_of(&first)]).await;
         (!rigs[old].scheduler.is_enabled() && rigs[old].raft.status().role != Role::Leader)
@@ -118,15 +118,15 @@ async fn a_follower_takes_nothing_and_says_who_leads() {
     let folder = tempfile::tempdir().unwrap();
     let network = InProcessNetwork::default();
     let rigs = three(folder.path(), &network, &quick_policy(), Duration::from_secs(30)).await;
-    let place = leader(&rigs, |_| true).await;
-    let follower = &rigs[(place + 1) % 3];
-    let expected = Some(format!("coordinator-{}:7000", place + 1));
+    let position = leader(&rigs, |_| true).await;
+    let follower = &rigs[(position + 1) % 3];
+    let expected = Some(format!("coordinator-{}:7000", position + 1));
     poll_until("the follower knows the leader", async || follower.raft.status().leader).await;
     match follower.tasks.submit(submission(1)).await {
         Err(TaskError::NoLeader { leader_address }) => assert_eq!(leader_address, expected),
         other => panic!("{other:?}"),
     }
-    let hand = Hand::join(&rigs[place], "hand", 1).await;
+    let hand = Hand::join(&rigs[position], "hand", 1).await;
     match hand.at(follower).register(1).await {
         Err(WorkerError::NotLeader { leader_address }) => assert_eq!(leader_address, expected),
         other => panic!("{other:?}"),
@@ -152,7 +152,7 @@ async fn a_change_of_leader_takes_no_lease_from_a_worker_that_reports_in_time() 
     // On a busy machine, the two others can elect a leader twice. A real worker retries too.
     let began = Instant::now();
     let (new, again) = loop {
-        let new = leader(&rigs, |place| place != old).await;
+        let new = leader(&rigs, |position| position != old).await;
         hand = hand.at(&rigs[new]);
         match hand.register_holding(1, &[lease]).await {
             Err(WorkerError::NotLeader { .. } | WorkerError::TryAgain(_))

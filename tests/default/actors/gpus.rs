@@ -4,7 +4,7 @@ use crate::actors::support::{Hand, LONG_LEASE, Rig, Worker, poll_until};
 use crate::actors::workers::proof_of;
 use zkpnet_actors::coordinator::worker_registry::{Heartbeat, Report};
 use zkpnet_base::telemetry::{Page, Source as _};
-use zkpnet_ledger::Effort;
+use zkpnet_ledger::ResourceUsage;
 use zkpnet_raft::GpuFacts;
 use zkpnet_test_support::metric;
 
@@ -50,9 +50,13 @@ async fn each_kind_of_worker_is_scaled_by_its_own_proofs() {
             session: hand.session,
             task,
             attempt: assignment.attempt,
-            news: proof_of(assignment),
+            update: proof_of(assignment),
             cpu_ms: Some(cpu_ms),
-            effort: Some(Effort { cpu_us: cpu_ms * 1_000, gpu_us, ..Effort::default() }),
+            resource_usage: Some(ResourceUsage {
+                cpu_us: cpu_ms * 1_000,
+                gpu_us,
+                ..ResourceUsage::default()
+            }),
             trace: None,
         };
         rig.registry.report(report).await.unwrap();

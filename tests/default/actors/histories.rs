@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 use uuid::Uuid;
 use zkpnet_actors::coordinator::archivist::ArchiveParts;
 use zkpnet_actors::coordinator::raft_node::Consistency;
-use zkpnet_actors::coordinator::tasks::{Cancel, GetTask, ListPlace, ListTasks, TaskError};
+use zkpnet_actors::coordinator::tasks::{Cancel, GetTask, ListPosition, ListTasks, TaskError};
 use zkpnet_archive::{ArchiveStore, RetentionRules};
 use zkpnet_ledger::{
     ArchivePolicy, Attempt, Circuit, CircuitId, Command, Digest, FailureCause, FailureKind,
@@ -139,7 +139,9 @@ fn proof_of(task: TaskId) -> Vec<u8> {
 
 /// A task as the archive stores it, without the fields that only the ledger needs.
 fn archived(task: &Task) -> Task {
-    let (changed_in, is_unread, input_tag) = (None, false, None);
+    let changed_in = None;
+    let is_unread = false;
+    let input_tag = None;
     Task {
         idempotency_keys: Vec::new(),
         measured: Vec::new(),
@@ -293,8 +295,9 @@ impl World {
                 // Proofs stay unread while the archive lags, and the model has no limit for them.
                 if self.rig.raft.with_ledger(Ledger::is_full_of_unread_proofs) {
                     self.tasks.iter().for_each(|task| self.rig.tasks.note_received(*task));
-                    let has_room = |it: &Ledger| (!it.is_full_of_unread_proofs()).then_some(());
-                    self.rig.ledger_says("the proofs count as read", has_room).await;
+                    let has_capacity =
+                        |ledger: &Ledger| (!ledger.is_full_of_unread_proofs()).then_some(());
+                    self.rig.ledger_says("the proofs count as read", has_capacity).await;
                 }
                 self.submit(TENANTS[usize::from(*tenant)], *circuit, *priority).await;
             }
@@ -341,13 +344,17 @@ impl World {
     }
 
     async fn bring(&mut self, id: TaskId, step: Step) {
-        let (task, worker, at) = (self.model.task(id).unwrap().clone(), worker_id(), self.now);
+        let task = self.model.task(id).unwrap().clone();
+        let worker = worker_id();
+        let at = self.now;
         if !task.is_open() {
             return self.withdraw_ended(&task).await;
         }
         let attempt = if task.status() == TaskStatus::Pending && !matches!(step, Step::Cancel) {
             let attempt = Attempt(task.latest_attempt.0 + 1);
-            let (worker, incarnation, term) = (worker.clone(), Incarnation(1), self.term());
+            let worker = worker.clone();
+            let incarnation = Incarnation(1);
+            let term = self.term();
             let grant = Command::GrantLease { term, task: id, attempt, worker, incarnation, at };
             drop(self.tell(grant).await);
             attempt
@@ -415,15 +422,15 @@ impl World {
     }
 
     fn filter(&self, filter: &Filter) -> TaskFilter {
-        let created = |place: usize| {
-            let task = self.tasks.get(place % self.tasks.len().max(1))?;
+        let created = |position: usize| {
+            let task = self.tasks.get(position % self.tasks.len().max(1))?;
             Some(self.model.task(*task)?.created_at)
         };
         TaskFilter {
             status: filter.status,
             circuit: filter.circuit.map(circuit_id),
-            since: filter.since.and_then(|(place, more)| {
-                created(place).map(|at| UnixMillis(at.0.saturating_add_signed(more)))
+            since: filter.since.and_then(|(position, more)| {
+                created(position).map(|at| UnixMillis(at.0.saturating_add_signed(more)))
             }),
             ..TaskFilter::default()
         }
@@ -445,11 +452,13 @@ impl World {
     /// Reads all pages of a list and compares them with the model.
     async fn compare(&self, tenant: TenantId, filter: &TaskFilter, limit: u16) {
         let expected = self.expected(tenant, filter);
-        let (mut found, mut before): (Vec<Task>, Option<ListPlace>) = (Vec::new(), None);
+        let mut found: Vec<Task> = Vec::new();
+        let mut before: Option<ListPosition> = None;
         for page in 0.. {
             // A page may have fewer tasks than the limit, but the number of pages is bounded.
             assert!(page <= 2 * self.tasks.len() + 4, "the list has no end: {filter:?}");
-            let (filter, consistency) = (filter.clone(), Consistency::Linearizable);
+            let filter = filter.clone();
+            let consistency = Consistency::Linearizable;
             let request = ListTasks { tenant, filter, before, limit, consistency };
             let page = self.rig.tasks.list(request).await.unwrap();
             assert!(page.tasks.len() <= usize::from(limit));

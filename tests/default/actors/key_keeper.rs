@@ -15,7 +15,8 @@ fn registered(rig: &Rig) -> Option<Circuit> {
 
 #[actix_rt::test]
 async fn a_task_waits_for_its_circuits_key_which_is_made_once_and_found_after_a_restart() {
-    let (folder, keys) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let folder = tempfile::tempdir().unwrap();
+    let keys = tempfile::tempdir().unwrap();
     let options = || Options { keys: keys.path(), preload: &[], ..Options::default() };
     let rig = Rig::single_with(folder.path(), Worker::None, options()).await;
     let gate = Gate::closed();

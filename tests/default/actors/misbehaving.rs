@@ -11,7 +11,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::sync::mpsc;
 use zkpnet_actors::coordinator::worker_registry::{
-    Idle, News, Order, WorkerError, WorkerLink, WorkerStanding,
+    AttemptUpdate, Idle, Order, WorkerError, WorkerLink, WorkerStatus,
 };
 use zkpnet_ledger::{
     Attempt, Command, FailureCause, FailureKind, Incarnation, Rejection, TaskStatus, WorkerId,
@@ -19,7 +19,7 @@ use zkpnet_ledger::{
 };
 use zkpnet_proof::ProofBytes;
 use zkpnet_raft::{InProcessNetwork, NodeId};
-use zkpnet_worker::prover_pool::Made;
+use zkpnet_worker::prover_pool::ProofOutput;
 use zkpnet_worker::session::WorkerProfile;
 
 /// A prover that always fails with this kind of failure.
@@ -33,7 +33,7 @@ fn repeating() -> Prover {
     Scripted::prover(move |_, request, real| {
         let made = real.make(request, &|| {})?;
         let own = made.checked().map(|proof| *proof.proof()).unwrap();
-        Ok(Made::Unchecked(*first.get_or_init(|| own)))
+        Ok(ProofOutput::Unchecked(*first.get_or_init(|| own)))
     })
 }
 
@@ -130,7 +130,7 @@ async fn a_task_that_is_held_for_too_long_goes_to_another_worker_though_its_hold
     let mut stuck = Hand::join(&rig, "stuck", 2).await;
     let task = rig.submit(1).await;
     let lease = lease_of(&stuck.assignment().await);
-    stuck.report(lease, News::Started).await.unwrap();
+    stuck.report(lease, AttemptUpdate::Started).await.unwrap();
     poll_until("the lease ends", async || {
         stuck.beat(&[lease]).await.unwrap();
         rig.view(task).await.task.lease().is_none().then_some(())
@@ -139,7 +139,7 @@ async fn a_task_that_is_held_for_too_long_goes_to_another_worker_though_its_hold
     assert_eq!(rig.view(task).await.task.attempts_used, 1);
     // A worker that still reports the expired lease has a prover that hangs.
     poll_until("the worker is paused", async || {
-        (stuck.beat(&[lease]).await.unwrap() == WorkerStanding::Paused).then_some(())
+        (stuck.beat(&[lease]).await.unwrap() == WorkerStatus::Paused).then_some(())
     })
     .await;
     let healthy = rig.employ("healthy", real_prover()).await;
@@ -157,13 +157,13 @@ async fn the_task_of_a_starved_worker_goes_to_another_as_well_and_the_first_proo
     let task = rig.submit(1).await;
     let assignment = starved.assignment().await;
     let lease = lease_of(&assignment);
-    starved.report(lease, News::Started).await.unwrap();
+    starved.report(lease, AttemptUpdate::Started).await.unwrap();
     let idle = [(lease, Idle { still: Duration::ZERO, starved: LONG_LEASE * 2 })];
     let alone = starved.beat_with(&[lease], idle.into()).await;
-    assert_eq!(alone, Ok(WorkerStanding::Active));
+    assert_eq!(alone, Ok(WorkerStatus::Active));
 
     let mut second = Hand::join(&rig, "second", 1).await;
-    assert_eq!(starved.beat_with(&[lease], idle.into()).await, Ok(WorkerStanding::Paused));
+    assert_eq!(starved.beat_with(&[lease], idle.into()).await, Ok(WorkerStatus::Paused));
     assert_eq!(second.assignment().await.task, task);
     starved.report(lease, proof_of(assignment)).await.unwrap();
     let record = rig.ended(task).await.task;
@@ -183,9 +183,10 @@ async fn a_worker_cannot_speak_for_another_one() {
     let mut impostor = Hand::applicant(&rig, "victim");
     impostor.incarnation = victim.incarnation;
     let refused = Err(WorkerError::Refused(Rejection::StaleIncarnation(victim.name.clone())));
-    let failure = News::Failed(FailureCause::new(FailureKind::ProverError, "forged"));
-    let bad_proof = News::Proven { proof: vec![1; 192], proving: Duration::ZERO, checked: None };
-    for forged in [News::Started, News::GivenBack, failure, bad_proof] {
+    let failure = AttemptUpdate::Failed(FailureCause::new(FailureKind::ProverError, "forged"));
+    let bad_proof =
+        AttemptUpdate::Proven { proof: vec![1; 192], proving: Duration::ZERO, checked: None };
+    for forged in [AttemptUpdate::Started, AttemptUpdate::GivenBack, failure, bad_proof] {
         assert_eq!(impostor.report(lease, forged).await, refused);
     }
     assert_eq!(impostor.drain().await, refused);
@@ -211,10 +212,10 @@ async fn a_new_leader_knows_who_speaks_for_a_worker() {
     rig.stop().await;
     let rig = Rig::single(folder.path(), Worker::None, LONG_LEASE).await;
     let worker = worker.at(&rig);
-    let failure = || News::Failed(FailureCause::new(FailureKind::ProverError, "forged"));
+    let failure = || AttemptUpdate::Failed(FailureCause::new(FailureKind::ProverError, "forged"));
     let refused = Err(WorkerError::Refused(Rejection::StaleIncarnation(worker.name.clone())));
     assert_eq!(Hand::applicant(&rig, "worker").report(lease, failure()).await, refused);
-    worker.report(lease, News::Started).await.unwrap();
+    worker.report(lease, AttemptUpdate::Started).await.unwrap();
     worker.report(lease, proof_of(assignment)).await.unwrap();
     assert_eq!(rig.view(task).await.task.status(), TaskStatus::Completed);
     rig.stop().await;
@@ -236,14 +237,16 @@ async fn an_order_that_was_lost_with_the_leader_costs_neither_time_nor_an_attemp
         poll_until("one leads", async || {
             rigs.iter()
                 .enumerate()
-                .position(|(place, rig)| may(place) && rig.scheduler.is_enabled())
+                .position(|(position, rig)| may(position) && rig.scheduler.is_enabled())
         })
         .await
     };
     let old = leader(&|_| true).await;
     let (sender, orders) = mpsc::unbounded_channel();
-    let (is_cut, is_lost) = (Arc::new(AtomicBool::new(true)), Arc::new(AtomicBool::new(false)));
-    let (cut, lost) = (Arc::clone(&is_cut), Arc::clone(&is_lost));
+    let is_cut = Arc::new(AtomicBool::new(true));
+    let is_lost = Arc::new(AtomicBool::new(false));
+    let cut = Arc::clone(&is_cut);
+    let lost = Arc::clone(&is_lost);
     let link: WorkerLink = Arc::new(move |order: Order| {
         if !cut.load(Ordering::SeqCst) {
             let _ = sender.send(order);
@@ -258,7 +261,7 @@ async fn an_order_that_was_lost_with_the_leader_costs_neither_time_nor_an_attemp
     poll_until("the order is lost", async || is_lost.load(Ordering::SeqCst).then_some(())).await;
     network.isolate(NodeId(old as u64 + 1), (1..=3).map(NodeId));
     is_cut.store(false, Ordering::SeqCst);
-    let new = leader(&|place| place != old).await;
+    let new = leader(&|position| position != old).await;
     let mut hand = hand.at(&rigs[new]);
     poll_until("it registers", async || hand.register(1).await.ok()).await;
     // The lease lasts for ten minutes, so it has not expired.

@@ -6,7 +6,7 @@ mod archivist;
 mod archivist_hindered;
 mod blame;
 mod cluster;
-mod disk_room;
+mod disk_space;
 mod gpus;
 mod histories;
 mod key_keeper;

@@ -6,7 +6,7 @@ use crate::actors::workers::Hand;
 use std::task::Poll;
 use zkpnet_actors::coordinator::raft_node::Consistency;
 use zkpnet_actors::coordinator::tasks::{Cancel, GetTask, TaskError};
-use zkpnet_actors::runtime::Party;
+use zkpnet_actors::runtime::QuotaOwner;
 use zkpnet_ledger::TenantId;
 use zkpnet_proof::Bytes32;
 
@@ -33,8 +33,8 @@ async fn too_many_requests_are_answered_overloaded_at_once_and_nothing_is_stored
             Poll::Pending => waiting.push(request),
             // The leader was confirmed at once.
             Poll::Ready(Ok(_)) => {}
-            answer => {
-                assert!(is_overloaded(&answer), "{answer:?}");
+            response => {
+                assert!(is_overloaded(&response), "{response:?}");
                 break;
             }
         }
@@ -57,8 +57,10 @@ async fn a_full_reducer_queue_answers_overloaded_and_nothing_is_stored() {
     gate.fill(&rig.reducer).await;
     let refused = rig.tasks.submit(submission(1)).await;
     assert!(matches!(refused, Err(TaskError::Overloaded(_))), "{refused:?}");
-    let refused =
-        rig.tasks.merkle_root(Party::Tenant(TenantId::DEFAULT), vec![Bytes32::ZERO], None).await;
+    let refused = rig
+        .tasks
+        .merkle_root(QuotaOwner::Tenant(TenantId::DEFAULT), vec![Bytes32::ZERO], None)
+        .await;
     assert!(matches!(refused, Err(TaskError::Overloaded(_))), "{refused:?}");
     assert_eq!(rig.counters().tasks_submitted, 0);
     gate.open();
@@ -78,9 +80,9 @@ async fn too_many_submissions_are_answered_overloaded_and_nothing_is_stored() {
     loop {
         assert!(waiting.len() < MANY, "open submissions have no limit");
         let mut submission = Box::pin(rig.tasks.submit(submission(1)));
-        let answer = poll_once(&mut submission);
-        if answer.is_ready() {
-            assert!(is_overloaded(&answer), "{answer:?}");
+        let response = poll_once(&mut submission);
+        if response.is_ready() {
+            assert!(is_overloaded(&response), "{response:?}");
             break;
         }
         waiting.push(submission);

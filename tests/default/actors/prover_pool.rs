@@ -141,14 +141,14 @@ async fn a_full_prover_queue_says_so_and_loses_nothing_that_it_took() {
     })
     .await;
     gate.open();
-    let answers = futures_util::future::join_all(asked).await;
-    let answers: Vec<_> = answers.into_iter().map(|answer| answer.unwrap().unwrap_err()).collect();
-    let is_taken =
-        |answer: &&NoProof| matches!(answer, NoProof::Failed(cause) if cause.message() == "taken");
-    let is_refused = |answer: &&NoProof| matches!(answer, NoProof::NotTried(why) if why.contains("queue is full"));
-    let taken = answers.iter().filter(is_taken).count();
-    let refused = answers.iter().filter(is_refused).count();
-    assert!(taken >= 1 && taken + refused == 5, "{answers:?}");
+    let responses = futures_util::future::join_all(asked).await;
+    let responses: Vec<_> =
+        responses.into_iter().map(|response| response.unwrap().unwrap_err()).collect();
+    let is_taken = |response: &&NoProof| matches!(response, NoProof::Failed(cause) if cause.message() == "taken");
+    let is_refused = |response: &&NoProof| matches!(response, NoProof::NotTried(why) if why.contains("queue is full"));
+    let taken = responses.iter().filter(is_taken).count();
+    let refused = responses.iter().filter(is_refused).count();
+    assert!(taken >= 1 && taken + refused == 5, "{responses:?}");
     supervisor.retire().await;
 }
 
@@ -188,7 +188,8 @@ fn store_altered_key(folder: &Path) -> Store {
 
 #[actix_rt::test]
 async fn a_proof_that_came_out_false_is_never_reported() {
-    let (folder, keys) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let folder = tempfile::tempdir().unwrap();
+    let keys = tempfile::tempdir().unwrap();
     let prover = Groth16Prover::new(store_altered_key(keys.path()));
     let policy = Policy { max_attempts_default: 2, ..quick_policy() };
     let options = Options { policy, keys: keys.path(), ..Options::default() };

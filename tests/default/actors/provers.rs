@@ -12,7 +12,7 @@ use zkpnet_builtin::catalog;
 use zkpnet_ledger::{CircuitId, Digest, FailureCause};
 use zkpnet_proof::{Bytes32, ProvingKey};
 use zkpnet_store::Store;
-use zkpnet_worker::prover_pool::{Groth16Prover, Made, ProofMaker, Prove};
+use zkpnet_worker::prover_pool::{Groth16Prover, ProofMaker, ProofOutput, Prove};
 
 pub(crate) type Prover = Arc<dyn ProofMaker>;
 
@@ -52,11 +52,11 @@ pub(crate) fn real_prover() -> Prover {
 
 struct Remembering {
     real: Groth16Prover,
-    proofs: Mutex<BTreeMap<(Digest, Vec<Bytes32>), Made>>,
+    proofs: Mutex<BTreeMap<(Digest, Vec<Bytes32>), ProofOutput>>,
 }
 
 impl ProofMaker for Remembering {
-    fn make(&self, request: &Prove, started: &dyn Fn()) -> Result<Made, FailureCause> {
+    fn make(&self, request: &Prove, started: &dyn Fn()) -> Result<ProofOutput, FailureCause> {
         started();
         // A proof is valid only for the key that it was made with, and some tests have their own
         // keys.
@@ -83,7 +83,10 @@ pub(crate) struct Scripted<F> {
 
 impl<F> Scripted<F>
 where
-    F: Fn(u32, &Prove, &dyn ProofMaker) -> Result<Made, FailureCause> + Send + Sync + 'static,
+    F: Fn(u32, &Prove, &dyn ProofMaker) -> Result<ProofOutput, FailureCause>
+        + Send
+        + Sync
+        + 'static,
 {
     pub(crate) fn prover(script: F) -> Prover {
         Arc::new(Self { calls: 0.into(), real: real_prover(), script })
@@ -92,9 +95,12 @@ where
 
 impl<F> ProofMaker for Scripted<F>
 where
-    F: Fn(u32, &Prove, &dyn ProofMaker) -> Result<Made, FailureCause> + Send + Sync + 'static,
+    F: Fn(u32, &Prove, &dyn ProofMaker) -> Result<ProofOutput, FailureCause>
+        + Send
+        + Sync
+        + 'static,
 {
-    fn make(&self, request: &Prove, started: &dyn Fn()) -> Result<Made, FailureCause> {
+    fn make(&self, request: &Prove, started: &dyn Fn()) -> Result<ProofOutput, FailureCause> {
         started();
         let call = self.calls.fetch_add(1, Ordering::SeqCst);
         (self.script)(call, request, &*self.real)
@@ -109,7 +115,7 @@ where
 pub(crate) fn prover_elsewhere() -> Prover {
     Scripted::prover(|_, request, real| {
         let made = real.make(request, &|| {})?;
-        Ok(made.checked().map(|proof| Made::Unchecked(*proof.proof())).unwrap())
+        Ok(made.checked().map(|proof| ProofOutput::Unchecked(*proof.proof())).unwrap())
     })
 }
 

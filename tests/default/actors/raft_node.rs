@@ -27,21 +27,24 @@ type Heard<T> = Arc<Mutex<Vec<T>>>;
 fn listener(
     is_full: &Arc<Mutex<bool>>,
 ) -> (Subscriber, Heard<LeadershipChanged>, Heard<Committed>) {
-    let (leaders, news) = (Heard::default(), Heard::default());
-    let (note_leader, note_news) = (Arc::clone(&leaders), Arc::clone(&news));
-    let (full, also_full) = (Arc::clone(is_full), Arc::clone(is_full));
-    let room = |is_full: &Mutex<bool>| {
+    let leaders = Heard::default();
+    let update = Heard::default();
+    let note_leader = Arc::clone(&leaders);
+    let note_update = Arc::clone(&update);
+    let full = Arc::clone(is_full);
+    let also_full = Arc::clone(is_full);
+    let capacity = |is_full: &Mutex<bool>| {
         if *is_full.lock().unwrap() { Err(AskError::Full("it")) } else { Ok(()) }
     };
     let subscriber = Subscriber {
         leadership: Box::new(move |message| {
-            room(&full).map(|()| note_leader.lock().unwrap().push(message))
+            capacity(&full).map(|()| note_leader.lock().unwrap().push(message))
         }),
         committed: Box::new(move |message| {
-            room(&also_full).map(|()| note_news.lock().unwrap().push(message))
+            capacity(&also_full).map(|()| note_update.lock().unwrap().push(message))
         }),
     };
-    (subscriber, leaders, news)
+    (subscriber, leaders, update)
 }
 
 #[actix_rt::test]
@@ -65,14 +68,14 @@ async fn a_question_that_panics_costs_its_asker_an_answer_and_nobody_else_anythi
 async fn listeners_of_a_rebuilt_raft_node_are_told_to_read_the_state() {
     let folder = tempfile::tempdir().unwrap();
     let rig = Rig::single(folder.path(), Worker::None, LONG_LEASE).await;
-    let (subscriber, leaders, news) = listener(&Arc::default());
+    let (subscriber, leaders, update) = listener(&Arc::default());
     rig.node.subscribe(subscriber).unwrap();
     poll_until("it is notified of the leader", async || leaders.lock().unwrap().pop()).await;
-    news.lock().unwrap().clear();
+    update.lock().unwrap().clear();
     rig.break_node();
     poll_until("it is notified of a gap", async || {
-        let mut news = news.lock().unwrap();
-        news.drain(..).find(|committed| committed.completeness == Completeness::AfterGap)
+        let mut update = update.lock().unwrap();
+        update.drain(..).find(|committed| committed.completeness == Completeness::AfterGap)
     })
     .await;
     let told =
@@ -87,7 +90,7 @@ async fn a_listener_whose_mailbox_was_full_is_told_of_the_gap_once_it_has_room()
     let folder = tempfile::tempdir().unwrap();
     let rig = Rig::single(folder.path(), Worker::None, LONG_LEASE).await;
     let is_full = Arc::default();
-    let (subscriber, leaders, news) = listener(&is_full);
+    let (subscriber, leaders, update) = listener(&is_full);
     rig.node.subscribe(subscriber).unwrap();
     poll_until("it is notified of the leader", async || leaders.lock().unwrap().pop()).await;
     *is_full.lock().unwrap() = true;
@@ -104,8 +107,8 @@ async fn a_listener_whose_mailbox_was_full_is_told_of_the_gap_once_it_has_room()
     .await;
     *is_full.lock().unwrap() = false;
     let first = poll_until("it is notified of a gap", async || {
-        let mut news = news.lock().unwrap();
-        news.drain(..).find(|committed| committed.completeness == Completeness::AfterGap)
+        let mut update = update.lock().unwrap();
+        update.drain(..).find(|committed| committed.completeness == Completeness::AfterGap)
     })
     .await;
     let knows_task = rig.raft.with_ledger(|ledger| ledger.task(task).is_some());
@@ -191,7 +194,8 @@ impl Bare {
 
     /// Blocks the actor until the result is dropped. A message to the result makes it panic.
     async fn block_actor(&self) -> mpsc::Sender<()> {
-        let ((blocks, is_blocked), (release, released)) = (mpsc::channel(), mpsc::channel());
+        let (blocks, is_blocked) = mpsc::channel();
+        let (release, released) = mpsc::channel();
         let leadership = Box::new(move |_| {
             let _ = blocks.send(());
             assert!(released.recv().is_err(), "as planned: the subscriber");
@@ -204,7 +208,8 @@ impl Bare {
 
     /// Keeps Raft from beginning another entry until the result is dropped.
     async fn block_raft(&self) -> mpsc::Sender<()> {
-        let ((blocks, is_blocked), (release, released)) = (mpsc::channel(), mpsc::channel());
+        let (blocks, is_blocked) = mpsc::channel();
+        let (release, released) = mpsc::channel();
         let deliver = Box::new(move |result: Result<_, ProposeError>| {
             // A refusal arrives on the test's own thread, which must not block.
             result.unwrap();
@@ -233,7 +238,8 @@ fn control(mark: u64) -> Command {
 
 /// A command of the path of a task. It is committed, and the ledger rejects it.
 fn direct() -> Command {
-    let (task, worker) = (TaskId(uuid::Uuid::from_u128(1)), WorkerId::new("worker-1").unwrap());
+    let task = TaskId(uuid::Uuid::from_u128(1));
+    let worker = WorkerId::new("worker-1").unwrap();
     Command::ReturnLease { task, attempt: Attempt(1), worker, at: zkpnet_raft::wall_clock() }
 }
 
@@ -325,7 +331,8 @@ async fn a_full_mailbox_refuses_control_messages_at_once() {
 
 #[actix_rt::test]
 async fn the_actor_changes_the_members_and_transfers_the_leadership() {
-    let (folder, network) = (tempfile::tempdir().unwrap(), InProcessNetwork::default());
+    let folder = tempfile::tempdir().unwrap();
+    let network = InProcessNetwork::default();
     let all = join_all((1..=3).map(|number| Bare::member(number, folder.path(), &network))).await;
     all[0].raft.initialize(members(3)).await.unwrap();
     // Under load another member may lead for a while.
@@ -341,8 +348,14 @@ async fn the_actor_changes_the_members_and_transfers_the_leadership() {
     assert_eq!(change(ChangeCluster::TransferLeader { to }).await, Some(NodeId(2)));
     poll_until("the successor leads", async || all[1].raft.status().is_leading().then_some(()))
         .await;
-    let role =
-        || all[1].raft.members().into_iter().find(|it| it.id == NodeId(3)).map(|it| it.standing);
+    let role = || {
+        all[1]
+            .raft
+            .members()
+            .into_iter()
+            .find(|member| member.id == NodeId(3))
+            .map(|member| member.role)
+    };
     let member = || "coordinator-3".to_owned();
     assert_eq!(change(ChangeCluster::Demote { member: member() }).await, Some(NodeId(3)));
     poll_until("it is a learner", async || (role() == Some(MemberRole::Learner)).then_some(()))

@@ -5,7 +5,7 @@ use crate::actors::support::{
 };
 use crate::actors::workers::{Hand, lease_of, proof_of};
 use zkpnet_actors::coordinator::raft_node::{Leadership, LeadershipChanged};
-use zkpnet_actors::coordinator::worker_registry::News;
+use zkpnet_actors::coordinator::worker_registry::AttemptUpdate;
 use zkpnet_ledger::{FailureReason, Ledger, Policy, Priority, TaskState, TaskStatus, Term};
 
 /// Waits until the ledger contains what a new leader proposes by itself.
@@ -128,7 +128,7 @@ async fn a_back_off_that_ends_is_enough_to_try_again() {
     for attempt in 1..=3 {
         let assignment = hand.assignment().await;
         assert_eq!((assignment.task, assignment.attempt.0), (task, attempt));
-        hand.report(lease_of(&assignment), News::Failed(cause.clone())).await.unwrap();
+        hand.report(lease_of(&assignment), AttemptUpdate::Failed(cause.clone())).await.unwrap();
     }
     let assignment = hand.assignment().await;
     hand.report(lease_of(&assignment), proof_of(assignment)).await.unwrap();

@@ -15,7 +15,7 @@ use zkpnet_ledger::{
     AttemptEnd, BlobCommand, CircuitId, Command, FailureCause, FailureKind, Incarnation, Ledger,
     Policy, RulesVersion, TaskStatus, TenantId, WorkerId, WorkerState,
 };
-use zkpnet_worker::prover_pool::{Made, ProofMaker, Prove, ProverPool};
+use zkpnet_worker::prover_pool::{ProofMaker, ProofOutput, Prove, ProverPool};
 use zkpnet_worker::session::Session;
 
 fn state_of(ledger: &Ledger, worker: &str) -> Option<(WorkerState, Incarnation)> {
@@ -36,7 +36,7 @@ impl Trap {
 }
 
 impl ProofMaker for Trap {
-    fn make(&self, request: &Prove, started: &dyn Fn()) -> Result<Made, FailureCause> {
+    fn make(&self, request: &Prove, started: &dyn Fn()) -> Result<ProofOutput, FailureCause> {
         started();
         self.real.make(request, &|| {})
     }
@@ -101,13 +101,15 @@ async fn a_task_that_outlasts_the_notice_moves_at_once_and_its_proof_still_count
     let rig = Rig::single(folder.path(), Worker::Session(gate.prover()), LONG_LEASE).await;
     let task = rig.submit(1).await;
     let key = rig.ledger_says("it has begun", |ledger| {
-        let task = ledger.task(task).filter(|it| it.status() == TaskStatus::InProgress)?;
+        let task = ledger.task(task).filter(|record| record.status() == TaskStatus::InProgress)?;
         Some(ledger.key_of(task)?.proving_key)
     });
     // A key of this size takes days.
-    let (keys, at) = (vec![(key.await, 1 << 45)], rig.raft.now());
+    let keys = vec![(key.await, 1 << 45)];
+    let at = rig.raft.now();
     let note = BlobCommand::Note { inputs: Vec::new(), keys, others: Vec::new(), at };
-    rig.ledger_says("the rules", |it| (it.rules() == RulesVersion::NEWEST).then_some(())).await;
+    rig.ledger_says("the rules", |ledger| (ledger.rules() == RulesVersion::NEWEST).then_some(()))
+        .await;
     rig.raft.propose(Command::Blob(Box::new(note))).await.unwrap().reply.unwrap();
     let session = rig.session.clone().unwrap();
     let stop = actix_rt::spawn(async move {
@@ -115,7 +117,12 @@ async fn a_task_that_outlasts_the_notice_moves_at_once_and_its_proof_still_count
         session.leave(LIMIT).await;
     });
     let used = rig.ledger_says("it is back in the queue", |ledger| {
-        Some(ledger.task(task).filter(|it| it.status() == TaskStatus::Pending)?.attempts_used)
+        Some(
+            ledger
+                .task(task)
+                .filter(|record| record.status() == TaskStatus::Pending)?
+                .attempts_used,
+        )
     });
     assert_eq!(used.await, 0);
     gate.open();
@@ -133,8 +140,9 @@ async fn a_draining_worker_stops_proving_a_task_that_has_moved_and_ended() {
         Err(FailureCause::new(FailureKind::ProverError, "stopped"))
     });
     let rig = Rig::single(folder.path(), Worker::Session(endless), SHORT_LEASE).await;
-    let (task, session) = (rig.submit(1).await, rig.session.clone().unwrap());
-    let has = |status| move |it: &Ledger| (it.task(task)?.status() == status).then_some(());
+    let task = rig.submit(1).await;
+    let session = rig.session.clone().unwrap();
+    let has = |status| move |ledger: &Ledger| (ledger.task(task)?.status() == status).then_some(());
     rig.ledger_says("it has begun", has(TaskStatus::InProgress)).await;
     session.drain(Duration::ZERO).await;
     rig.ledger_says("it has moved", has(TaskStatus::Pending)).await;
@@ -148,11 +156,13 @@ async fn a_draining_worker_stops_proving_a_task_that_has_moved_and_ended() {
 async fn a_worker_that_drains_and_falls_silent_without_a_task_is_not_lost() {
     let folder = tempfile::tempdir().unwrap();
     let rig = Rig::single(folder.path(), Worker::Session(real_prover()), 10 * SHORT_LEASE).await;
-    rig.ledger_says("the rules", |it| (it.rules() == RulesVersion::NEWEST).then_some(())).await;
+    rig.ledger_says("the rules", |ledger| (ledger.rules() == RulesVersion::NEWEST).then_some(()))
+        .await;
     let worker = crate::actors::support::Hand::join(&rig, "older", 1).await.name;
     let drain = Command::DrainWorker { worker, incarnation: Incarnation(1) };
     rig.raft.propose(drain).await.unwrap().reply.unwrap();
-    rig.ledger_says("it has left", |it| state_of(it, "older").is_none().then_some(())).await;
+    rig.ledger_says("it has left", |ledger| state_of(ledger, "older").is_none().then_some(()))
+        .await;
     rig.stop().await;
 }
 

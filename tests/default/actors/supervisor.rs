@@ -115,8 +115,8 @@ async fn a_full_mailbox_refuses_every_sender_and_takes_messages_when_it_has_room
         let mut asked = Box::pin(async move { sender.ask(GetLife, LIMIT).await });
         match poll_once(&mut asked) {
             Poll::Pending => taken.push(asked),
-            Poll::Ready(answer) => {
-                assert_eq!(answer, Err(AskError::Full("glass")));
+            Poll::Ready(response) => {
+                assert_eq!(response, Err(AskError::Full("glass")));
                 refused += 1;
             }
         }
@@ -201,7 +201,8 @@ async fn a_loop_that_keeps_panicking_is_given_up() {
 #[actix_rt::test]
 async fn a_loop_that_returns_is_not_started_again() {
     let (supervisor, mut given_up) = Supervisor::launch();
-    let (loops, lives) = (Loops::new(&supervisor), Arc::new(AtomicUsize::new(0)));
+    let loops = Loops::new(&supervisor);
+    let lives = Arc::new(AtomicUsize::new(0));
     let own = Arc::clone(&lives);
     loops.spawn("short", move || async move { start(&own, 0) });
     is_released(&lives).await;
@@ -216,7 +217,8 @@ async fn stopped_loops_hold_nothing_even_if_their_supervisor_has_retired() {
     let running = flaky_loop(&loops, 0);
     counts(&running, 1).await;
     supervisor.retire().await;
-    let (failing, not_begun) = (flaky_loop(&loops, 1), flaky_loop(&loops, 0));
+    let failing = flaky_loop(&loops, 1);
+    let not_begun = flaky_loop(&loops, 0);
     tokio::time::timeout(LIMIT, loops.stop()).await.unwrap();
     assert_eq!([&running, &failing, &not_begun].map(Arc::strong_count), [1; 3]);
 }

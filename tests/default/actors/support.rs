@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use tokio::sync::mpsc;
 use zkpnet_actors::coordinator::archivist::{ArchiveParts, Archivist};
 use zkpnet_actors::coordinator::cluster_service::ClusterService;
-use zkpnet_actors::coordinator::disk_room::DiskRoom;
+use zkpnet_actors::coordinator::disk_space::DiskSpace;
 use zkpnet_actors::coordinator::files::{Blobs, Peers};
 use zkpnet_actors::coordinator::key_keeper::KeyKeeper;
 use zkpnet_actors::coordinator::raft_node::{
@@ -95,7 +95,7 @@ pub(crate) struct Options<'a> {
     pub(crate) data_key: [u8; 32],
     pub(crate) reducer_queue: usize,
     pub(crate) archive: Option<ArchiveParts>,
-    pub(crate) room: DiskRoom,
+    pub(crate) capacity: DiskSpace,
 }
 
 impl Default for Options<'_> {
@@ -109,7 +109,7 @@ impl Default for Options<'_> {
             data_key: [7; 32],
             reducer_queue: 64,
             archive: None,
-            room: DiskRoom::watch(0, LIMIT, Box::new(|| None)).unwrap(),
+            capacity: DiskSpace::watch(0, LIMIT, Box::new(|| None)).unwrap(),
         }
     }
 }
@@ -190,7 +190,7 @@ impl Rig {
     ) -> Self {
         let config = RaftConfig {
             // Some tests give commands their own times.
-            clock_patience: Duration::from_secs(3_600),
+            clock_wait_limit: Duration::from_secs(3_600),
             ..RaftConfig::new(NodeId(number), folder.join(format!("raft-{number}")))
         };
         let (raft, events) =
@@ -241,7 +241,7 @@ impl Rig {
             verifier: verifier.clone(),
             scheduler: scheduler.clone(),
             archivist,
-            room: options.room,
+            capacity: options.capacity,
             reducer: reducer.clone(),
             tree_builder: CpuPool::start("tree-builder", 1, 4).unwrap(),
             data_key,
@@ -400,8 +400,8 @@ pub(crate) fn cluster_service(
     node: &RaftNodeHandle,
     folder: &Path,
 ) -> ClusterService {
-    let (store, pool) =
-        (Store::in_keys_dir(folder).unwrap(), CpuPool::start("files", 1, 16).unwrap());
+    let store = Store::in_keys_dir(folder).unwrap();
+    let pool = CpuPool::start("files", 1, 16).unwrap();
     let blobs = Blobs::new(node.clone(), Peers::new(raft.clone(), store, pool));
     ClusterService::new(node.clone(), blobs)
 }

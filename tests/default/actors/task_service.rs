@@ -81,7 +81,8 @@ async fn waiting_shows_the_task_as_it_is_when_its_limit_has_passed() {
 async fn everybody_who_waits_hears_of_the_end_whatever_it_is() {
     let folder = tempfile::tempdir().unwrap();
     let rig = Rig::single(folder.path(), Worker::None, LONG_LEASE).await;
-    let (proved, withdrawn) = (rig.submit(1).await, rig.submit(2).await);
+    let proved = rig.submit(1).await;
+    let withdrawn = rig.submit(2).await;
     let wait = |task| rig.tasks.wait(waiting_for(task, LIMIT));
     let waits = futures_util::future::join_all([proved, proved, withdrawn, withdrawn].map(wait));
     let ends = async {

@@ -5,14 +5,14 @@ use crate::actors::workers::{Hand, checked_proof_of, lease_of, proof_of};
 use std::time::Duration;
 use zkpnet_actors::coordinator::tasks::{TaskError, VerifyProof};
 use zkpnet_actors::coordinator::verifier::{CheckError, CheckProof};
-use zkpnet_actors::coordinator::worker_registry::{News, WorkerError};
+use zkpnet_actors::coordinator::worker_registry::{AttemptUpdate, WorkerError};
 use zkpnet_actors::runtime::JobError;
 use zkpnet_ledger::{AttemptEnd, FailureKind, TaskStatus, TenantId};
 use zkpnet_proof::Bytes32;
 
-fn bytes_of(news: &News) -> Vec<u8> {
-    match news {
-        News::Proven { proof, .. } => proof.clone(),
+fn bytes_of(update: &AttemptUpdate) -> Vec<u8> {
+    match update {
+        AttemptUpdate::Proven { proof, .. } => proof.clone(),
         other => panic!("{other:?}"),
     }
 }
@@ -56,8 +56,8 @@ async fn a_proof_that_does_not_verify_is_never_shown_and_a_later_good_one_comple
         // Three failures in a row would pause a worker, and a failed task goes to a worker that has
         // not failed it. So each attempt needs a new worker.
         let next = Hand::join(&rig, &format!("hand-{number}"), 1).await;
-        let news = News::Proven { proof, proving: Duration::ZERO, checked: None };
-        hand.report(lease, news)
+        let update = AttemptUpdate::Proven { proof, proving: Duration::ZERO, checked: None };
+        hand.report(lease, update)
             .await
             .unwrap_or_else(|error| panic!("bad proof {number}: {error}"));
         let view = rig.view(task).await;
@@ -135,7 +135,8 @@ async fn a_proof_that_this_process_found_to_hold_needs_no_verifier() {
     let proof = view.proof.unwrap();
     let public_inputs: Vec<Bytes32> =
         view.task.public_inputs.iter().map(|digest| Bytes32::new(digest.0)).collect();
-    let (tenant, circuit) = (TenantId::DEFAULT, "merkle-poseidon-4".into());
+    let tenant = TenantId::DEFAULT;
+    let circuit = "merkle-poseidon-4".into();
     let request = VerifyProof { tenant, circuit, proof, public_inputs };
     assert!(matches!(rig.tasks.verify(request.clone()).await, Err(TaskError::Overloaded(_))));
     gate.open();
@@ -160,9 +161,13 @@ async fn what_was_found_of_other_bytes_or_another_statement_counts_for_nothing()
     let first = hand.assignment().await;
     let mut lease = lease_of(&first);
     let good = checked_proof_of(first);
-    let with_check_of = |news: &News, found: &News| match (news, found) {
-        (News::Proven { proof, proving, .. }, News::Proven { checked, .. }) => {
-            News::Proven { proof: proof.clone(), proving: *proving, checked: checked.clone() }
+    let with_check_of = |update: &AttemptUpdate, found: &AttemptUpdate| match (update, found) {
+        (AttemptUpdate::Proven { proof, proving, .. }, AttemptUpdate::Proven { checked, .. }) => {
+            AttemptUpdate::Proven {
+                proof: proof.clone(),
+                proving: *proving,
+                checked: checked.clone(),
+            }
         }
         other => panic!("{other:?}"),
     };
@@ -170,8 +175,8 @@ async fn what_was_found_of_other_bytes_or_another_statement_counts_for_nothing()
         .into_iter()
         .enumerate()
         .collect::<Vec<_>>();
-    for (number, news) in bad {
-        hand.report(lease, news).await.unwrap();
+    for (number, update) in bad {
+        hand.report(lease, update).await.unwrap();
         let view = rig.view(task).await;
         match &view.task.attempts[number].end {
             Some((_, AttemptEnd::Failed(cause))) => {
@@ -206,7 +211,8 @@ async fn a_completed_tasks_proof_is_found_true_by_its_name_and_by_its_keys_diges
         rig.raft.with_ledger(|ledger| ledger.circuits().next().unwrap().verifying_key.to_string());
     for circuit in ["merkle-poseidon-4".to_owned(), digest] {
         let proof = view.proof.clone().unwrap();
-        let (tenant, inputs) = (TenantId::DEFAULT, public_inputs.clone());
+        let tenant = TenantId::DEFAULT;
+        let inputs = public_inputs.clone();
         let request = VerifyProof { tenant, circuit, proof, public_inputs: inputs };
         assert_eq!(rig.tasks.verify(request.clone()).await, Ok(true));
         let too_many = VerifyProof {

@@ -9,11 +9,11 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use zkpnet_actors::coordinator::tasks::Submit;
-use zkpnet_actors::coordinator::worker_registry::WorkerStanding;
+use zkpnet_actors::coordinator::worker_registry::WorkerStatus;
 use zkpnet_ledger::{
     CircuitId, Command, FailureCause, Ledger, Quota, Reply, TaskStatus, TenantId, TenantName,
 };
-use zkpnet_worker::prover_pool::{Made, ProofMaker, Prove};
+use zkpnet_worker::prover_pool::{ProofMaker, ProofOutput, Prove};
 use zkpnet_worker::session::WorkerProfile;
 
 #[actix_rt::test]
@@ -30,7 +30,7 @@ async fn a_task_that_waits_in_a_worker_for_longer_than_an_attempt_may_take_loses
     let began = Instant::now();
     poll_until("the time of several attempts has passed", async || {
         let has_passed = began.elapsed() > 4 * attempt_max;
-        assert_eq!(hand.beat(&[lease]).await, Ok(WorkerStanding::Active));
+        assert_eq!(hand.beat(&[lease]).await, Ok(WorkerStatus::Active));
         has_passed.then_some(())
     })
     .await;
@@ -47,7 +47,7 @@ struct Loading<F> {
 }
 
 impl<F: Fn() + Send + Sync + 'static> ProofMaker for Loading<F> {
-    fn make(&self, request: &Prove, started: &dyn Fn()) -> Result<Made, FailureCause> {
+    fn make(&self, request: &Prove, started: &dyn Fn()) -> Result<ProofOutput, FailureCause> {
         (self.wait)();
         self.real.make(request, started)
     }
@@ -77,7 +77,8 @@ async fn a_worker_reports_the_start_only_after_its_wait() {
 }
 
 async fn add_tenant(rig: &Rig, name: &str) -> TenantId {
-    let (name, quota) = (TenantName::new(name).unwrap(), Quota::default());
+    let name = TenantName::new(name).unwrap();
+    let quota = Quota::default();
     let added = rig.node.propose(Command::AddTenant { name, quota, at: rig.node.now() }).await;
     let Ok(Reply::TenantAdded(tenant)) = added.unwrap().reply else { panic!("no tenant") };
     tenant
@@ -92,8 +93,10 @@ async fn a_quiet_tenants_task_is_proved_before_those_that_the_worker_held() {
     for _ in 0..5 {
         rig.submit(1).await;
     }
-    let (gate, statements) = (Gate::closed(), Arc::new(Mutex::new(Vec::new())));
-    let (pass, noted) = (gate.pass(), Arc::clone(&statements));
+    let gate = Gate::closed();
+    let statements = Arc::new(Mutex::new(Vec::new()));
+    let pass = gate.pass();
+    let noted = Arc::clone(&statements);
     let prover = Scripted::prover(move |_, request, real| {
         noted.lock().unwrap().push(request.input.public_inputs().unwrap());
         pass();
@@ -111,7 +114,7 @@ async fn a_quiet_tenants_task_is_proved_before_those_that_the_worker_held() {
     let is_done = |ledger: &Ledger| (ledger.count(TaskStatus::Completed) == 6).then_some(());
     rig.ledger_says("all are proved", is_done).await;
     let statements = statements.lock().unwrap().clone();
-    let place = statements.iter().position(|statement| *statement != statements[0]);
-    assert_eq!(place, Some(1));
+    let position = statements.iter().position(|statement| *statement != statements[0]);
+    assert_eq!(position, Some(1));
     rig.stop().await;
 }

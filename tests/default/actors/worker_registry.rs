@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 use tokio::sync::mpsc;
 use zkpnet_actors::coordinator::tasks::Cancel;
-use zkpnet_actors::coordinator::worker_registry::{News, Order, WorkerError, WorkerLink};
+use zkpnet_actors::coordinator::worker_registry::{AttemptUpdate, Order, WorkerError, WorkerLink};
 use zkpnet_actors::runtime::AskError;
 use zkpnet_ledger::{
     Attempt, AttemptEnd, Command, FailureCause, FailureKind, FailureReason, Rejection, Task,
@@ -32,8 +32,8 @@ fn end_of(task: &Task, attempt: u32) -> Option<&AttemptEnd> {
     record.end.as_ref().map(|(_, end)| end)
 }
 
-fn failure() -> News {
-    News::Failed(FailureCause::new(FailureKind::ProverError, "as planned"))
+fn failure() -> AttemptUpdate {
+    AttemptUpdate::Failed(FailureCause::new(FailureKind::ProverError, "as planned"))
 }
 
 #[actix_rt::test]
@@ -43,7 +43,7 @@ async fn a_silent_workers_task_goes_to_another_and_its_late_failure_undoes_nothi
     let task = rig.submit(1).await;
     let mut silent = Hand::join(&rig, "silent", 1).await;
     let assignment = silent.assignment().await;
-    silent.report(lease_of(&assignment), News::Started).await.unwrap();
+    silent.report(lease_of(&assignment), AttemptUpdate::Started).await.unwrap();
     let _session = rig.employ("other", real_prover()).await;
     let view = rig.ended(task).await;
     assert_eq!(view.task.status(), TaskStatus::Completed);
@@ -51,8 +51,10 @@ async fn a_silent_workers_task_goes_to_another_and_its_late_failure_undoes_nothi
     assert_eq!(view.task.attempts.last().unwrap().worker.as_str(), "other");
 
     let before = rig.view(task).await.task;
-    for news in [failure(), News::GivenBack, News::Started, proof_of(assignment)] {
-        let refused = silent.report((task, Attempt(1)), news).await;
+    for update in
+        [failure(), AttemptUpdate::GivenBack, AttemptUpdate::Started, proof_of(assignment)]
+    {
+        let refused = silent.report((task, Attempt(1)), update).await;
         let finished = Rejection::TaskFinished { task, status: TaskStatus::Completed };
         assert_eq!(refused, Err(WorkerError::Refused(finished)));
     }
@@ -162,7 +164,8 @@ async fn a_worker_silent_for_half_its_lease_is_a_suspect_until_it_is_heard_or_lo
 #[ignore = "is slow"]
 async fn time_in_which_the_leader_did_not_run_costs_no_worker_its_lease() {
     let folder = tempfile::tempdir().unwrap();
-    let (lease, rig) = (HAND_LEASE, with_key(folder.path()).await);
+    let lease = HAND_LEASE;
+    let rig = with_key(folder.path()).await;
     let (sender, orders) = mpsc::unbounded_channel();
     let link: WorkerLink = Arc::new(move |order: Order| {
         if matches!(order, Order::Assign(_)) {
@@ -192,7 +195,8 @@ async fn time_in_which_the_leader_did_not_run_costs_no_worker_its_lease() {
 async fn a_lease_that_its_holders_heartbeats_do_not_speak_of_expires() {
     let folder = tempfile::tempdir().unwrap();
     let rig = with_key(folder.path()).await;
-    let (spoken_of, lost_on_the_way) = (rig.submit(1).await, rig.submit(2).await);
+    let spoken_of = rig.submit(1).await;
+    let lost_on_the_way = rig.submit(2).await;
     let mut hand = Hand::join(&rig, "hand", 2).await;
     let leases = [lease_of(&hand.assignment().await), lease_of(&hand.assignment().await)];
     let spoken = *leases.iter().find(|(task, _)| *task == spoken_of).unwrap();
@@ -277,7 +281,7 @@ async fn a_coordinator_that_leads_no_more_sends_its_workers_away() {
     poll_until("another one leads", async || {
         rigs.iter()
             .enumerate()
-            .any(|(place, rig)| place != old && leading(rig).is_some())
+            .any(|(position, rig)| position != old && leading(rig).is_some())
             .then_some(())
     })
     .await;
@@ -296,8 +300,10 @@ async fn a_worker_whose_queue_is_full_is_given_nothing_before_it_registers_again
     let folder = tempfile::tempdir().unwrap();
     let rig = Rig::single(folder.path(), Worker::None, LONG_LEASE).await;
     let (sender, orders) = mpsc::unbounded_channel();
-    let (is_full, refused) = (Arc::new(AtomicBool::new(true)), Arc::new(AtomicUsize::new(0)));
-    let (full, count) = (Arc::clone(&is_full), Arc::clone(&refused));
+    let is_full = Arc::new(AtomicBool::new(true));
+    let refused = Arc::new(AtomicUsize::new(0));
+    let full = Arc::clone(&is_full);
+    let count = Arc::clone(&refused);
     let link: WorkerLink = Arc::new(move |order: Order| {
         if full.load(Ordering::SeqCst) {
             count.fetch_add(usize::from(matches!(order, Order::Assign(_))), Ordering::SeqCst);

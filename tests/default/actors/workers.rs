@@ -7,13 +7,13 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tokio::sync::mpsc;
 use zkpnet_actors::coordinator::worker_registry::{
-    Assignment, Drain, Heartbeat, News, Order, OrderSink, Register, Registered, Report,
-    WorkerError, WorkerLink, WorkerRegistryHandle, WorkerStanding,
+    Assignment, AttemptUpdate, Drain, Heartbeat, Order, OrderSink, Register, Registered, Report,
+    WorkerError, WorkerLink, WorkerRegistryHandle, WorkerStatus,
 };
 use zkpnet_actors::coordinator::worker_registry::{IdleTimes, Notice};
 use zkpnet_actors::runtime::AskError;
 use zkpnet_ledger::{Attempt, CircuitId, Incarnation, TaskId, WorkerId};
-use zkpnet_worker::prover_pool::{Made, Prove};
+use zkpnet_worker::prover_pool::{ProofOutput, Prove};
 
 /// A link to a worker that knows whether the receiver still exists.
 struct Line(mpsc::UnboundedSender<Order>);
@@ -138,7 +138,7 @@ impl Hand {
         }
     }
 
-    pub(crate) async fn beat(&self, holds: &[LeaseName]) -> Result<WorkerStanding, WorkerError> {
+    pub(crate) async fn beat(&self, holds: &[LeaseName]) -> Result<WorkerStatus, WorkerError> {
         self.beat_with(holds, IdleTimes::new()).await
     }
 
@@ -146,7 +146,7 @@ impl Hand {
         &self,
         holds: &[LeaseName],
         idle: IdleTimes,
-    ) -> Result<WorkerStanding, WorkerError> {
+    ) -> Result<WorkerStatus, WorkerError> {
         let heartbeat = Heartbeat {
             worker: self.name.clone(),
             session: self.session,
@@ -160,14 +160,16 @@ impl Hand {
     }
 
     pub(crate) async fn drain(&self) -> Result<(), WorkerError> {
-        let (worker, session, incarnation) = (self.name.clone(), self.session, self.incarnation);
+        let worker = self.name.clone();
+        let session = self.session;
+        let incarnation = self.incarnation;
         self.registry.drain(Drain { worker, session, incarnation, notice: Notice::Unknown }).await
     }
 
     pub(crate) async fn report(
         &self,
         (task, attempt): LeaseName,
-        news: News,
+        update: AttemptUpdate,
     ) -> Result<(), WorkerError> {
         let worker = self.name.clone();
         let session = self.session;
@@ -177,9 +179,9 @@ impl Hand {
                 session,
                 task,
                 attempt,
-                news,
+                update,
                 cpu_ms: None,
-                effort: None,
+                resource_usage: None,
                 trace: None,
             })
             .await
@@ -191,8 +193,8 @@ pub(crate) fn lease_of(assignment: &Assignment) -> LeaseName {
 }
 
 /// A valid proof for the assignment, as it arrives over a network.
-pub(crate) fn proof_of(assignment: Assignment) -> News {
-    News::Proven {
+pub(crate) fn proof_of(assignment: Assignment) -> AttemptUpdate {
+    AttemptUpdate::Proven {
         proof: make(assignment).bytes().to_vec(),
         proving: Duration::from_millis(1),
         checked: None,
@@ -200,13 +202,14 @@ pub(crate) fn proof_of(assignment: Assignment) -> News {
 }
 
 /// A valid proof for the assignment, with the result of its maker's own check.
-pub(crate) fn checked_proof_of(assignment: Assignment) -> News {
+pub(crate) fn checked_proof_of(assignment: Assignment) -> AttemptUpdate {
     let made = make(assignment);
-    let (proof, proving) = (made.bytes().to_vec(), Duration::from_millis(1));
-    News::Proven { proof, proving, checked: made.checked().map(Arc::new) }
+    let proof = made.bytes().to_vec();
+    let proving = Duration::from_millis(1);
+    AttemptUpdate::Proven { proof, proving, checked: made.checked().map(Arc::new) }
 }
 
-fn make(assignment: Assignment) -> Made {
+fn make(assignment: Assignment) -> ProofOutput {
     let Assignment { circuit, proving_key, constraints, input, .. } = assignment;
     real_prover()
         .make(

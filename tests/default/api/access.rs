@@ -80,9 +80,9 @@ impl Client {
     }
 
     fn completed(&self, task: &str) -> Value {
-        let answer = self.get(&format!("{TASKS}/{task}?wait=60s"));
-        assert_eq!(answer.json()["status"], "completed", "{}", answer.text);
-        answer.json()
+        let response = self.get(&format!("{TASKS}/{task}?wait=60s"));
+        assert_eq!(response.json()["status"], "completed", "{}", response.text);
+        response.json()
     }
 
     fn cancel(&self, task: &str) -> Response {
@@ -93,8 +93,8 @@ impl Client {
     fn tenant(&self, name: &str, quota: &Value) -> Self {
         let mut tenant = quota.clone();
         tenant["name"] = json!(name);
-        let answer = self.post("/api/v1/tenants", &tenant);
-        assert_eq!(answer.status, 201, "{}", answer.text);
+        let response = self.post("/api/v1/tenants", &tenant);
+        assert_eq!(response.status, 201, "{}", response.text);
         self.key(name, "admin")
     }
 
@@ -104,9 +104,9 @@ impl Client {
     }
 
     fn key_of(&self, wanted: &Value) -> Self {
-        let answer = self.post(KEYS, wanted);
-        assert_eq!(answer.status, 201, "{}", answer.text);
-        self.with(answer.json()["key"].as_str().unwrap())
+        let response = self.post(KEYS, wanted);
+        assert_eq!(response.status, 201, "{}", response.text);
+        self.with(response.json()["key"].as_str().unwrap())
     }
 
     /// The path of the client's API key.
@@ -115,16 +115,16 @@ impl Client {
     }
 
     fn is_accepted(&self) -> bool {
-        let answer = self.get("/api/v1/usage");
-        assert!([200, 401].contains(&answer.status), "{}", answer.text);
-        answer.status == 200
+        let response = self.get("/api/v1/usage");
+        assert!([200, 401].contains(&response.status), "{}", response.text);
+        response.status == 200
     }
 
     /// Uploads a file, and returns its digest.
     fn upload(&self, content: &[u8]) -> String {
         let digest = hex::encode(Sha256::digest(content));
-        let answer = self.send("PUT", &format!("/api/v1/uploads/{digest}"), &[], content);
-        assert_eq!(answer.status, 201, "{}", answer.text);
+        let response = self.send("PUT", &format!("/api/v1/uploads/{digest}"), &[], content);
+        assert_eq!(response.status, 201, "{}", response.text);
         digest
     }
 
@@ -140,14 +140,14 @@ impl Client {
     }
 }
 
-fn id_of(answer: &Response) -> String {
-    assert_eq!(answer.status, 202, "{}", answer.text);
-    answer.json()["task_id"].as_str().unwrap().to_owned()
+fn id_of(response: &Response) -> String {
+    assert_eq!(response.status, 202, "{}", response.text);
+    response.json()["task_id"].as_str().unwrap().to_owned()
 }
 
 /// An error without what names the request. `subject` is the id or the name in its path.
-fn refusal(answer: &Response, subject: &str) -> String {
-    let mut problem = answer.problem();
+fn refusal(response: &Response, subject: &str) -> String {
+    let mut problem = response.problem();
     problem["request_id"] = Value::Null;
     problem.to_string().replace(subject, "SUBJECT")
 }
@@ -205,7 +205,7 @@ fn every_route_needs_the_permission_that_the_description_names() {
                     headers.extend(is_from_gateway.then_some(("x-key-required", "true")));
                     // With a wrong id, streams of events end at once.
                     headers.push(("last-event-id", "none"));
-                    let answer = operator.service.send(&method, &concrete(path), &headers, b"");
+                    let response = operator.service.send(&method, &concrete(path), &headers, b"");
                     let needed = if is_inside && !is_from_gateway { 0 } else { needed };
                     let expected = match *permitted {
                         // Only an API key that was created for the circuit may make that call.
@@ -214,9 +214,10 @@ fn every_route_needs_the_permission_that_the_description_names() {
                         0 => Some(401),
                         _ => Some(403),
                     };
-                    let refused = Some(answer.status).filter(|status| [401, 403].contains(status));
-                    assert_eq!(refused, expected, "{method} {path} by {sender}: {}", answer.text);
-                    let challenge = answer.header("www-authenticate");
+                    let refused =
+                        Some(response.status).filter(|status| [401, 403].contains(status));
+                    assert_eq!(refused, expected, "{method} {path} by {sender}: {}", response.text);
+                    let challenge = response.header("www-authenticate");
                     assert_eq!(challenge.is_some(), refused == Some(401), "{method} {path}");
                 }
             }
@@ -242,20 +243,25 @@ fn the_rules_and_the_description_have_the_same_routes() {
 
 #[test]
 fn pages_need_a_key_too_and_a_browser_without_one_gets_the_login() {
-    let (operator, browser) = (Client::operator(), ("accept", "text/html,*/*;q=0.8"));
+    let operator = Client::operator();
+    let browser = ("accept", "text/html,*/*;q=0.8");
     let reader = operator.key("default", "read");
     let pages = PAGES.iter().filter(|(method, ..)| *method == "GET");
     let pages = pages.map(|(_, path, permission)| (concrete(path), *permission));
     let start = ("/".to_owned(), Permission::Inside);
     for (path, permission) in pages.chain([start]) {
-        let answer = operator.service.send("GET", &path, &[browser], b"");
+        let response = operator.service.send("GET", &path, &[browser], b"");
         let is_refused = permission != Permission::None;
-        assert_eq!(answer.status == 401, is_refused, "{path}: {}", answer.text);
-        assert!(!is_refused || answer.text.contains(r#"name="key""#), "{path}: {}", answer.text);
-        let answer = reader.send("GET", &path, &[browser], b"");
+        assert_eq!(response.status == 401, is_refused, "{path}: {}", response.text);
+        assert!(
+            !is_refused || response.text.contains(r#"name="key""#),
+            "{path}: {}",
+            response.text
+        );
+        let response = reader.send("GET", &path, &[browser], b"");
         let expected: &[u16] = if path == "/audit" { &[403] } else { &[200, 400, 404] };
-        assert!(expected.contains(&answer.status), "{path}: {}", answer.text);
-        let kind = answer.header("content-type").unwrap();
+        assert!(expected.contains(&response.status), "{path}: {}", response.text);
+        let kind = response.header("content-type").unwrap();
         assert!(kind.starts_with("text/html"), "{path}: {kind}");
     }
     let foreign = [("origin", "https://evil.example"), browser];
@@ -283,8 +289,8 @@ fn a_path_needs_the_same_permission_however_it_is_written() {
         ("GET", "/metrics/../api/v1/tenants", 404),
         ("GET", "//api/v1/tenants", 404),
     ] {
-        let answer = service.send(method, path, &[], b"");
-        assert_eq!(answer.status, status, "{method} {path}: {}", answer.text);
+        let response = service.send(method, path, &[], b"");
+        assert_eq!(response.status, status, "{method} {path}: {}", response.text);
     }
 }
 
@@ -338,9 +344,9 @@ fn a_tenant_learns_nothing_of_anothers_tasks_and_cannot_touch_them() {
         ("POST", "/cancel"),
     ] {
         let [foreign, unknown] = [task.as_str(), UNKNOWN_TASK].map(|id| {
-            let answer = stranger.send(method, &format!("{TASKS}/{id}{path}"), &[], b"");
-            assert_eq!(answer.status, 404, "{method} {path}: {}", answer.text);
-            refusal(&answer, id)
+            let response = stranger.send(method, &format!("{TASKS}/{id}{path}"), &[], b"");
+            assert_eq!(response.status, 404, "{method} {path}: {}", response.text);
+            refusal(&response, id)
         });
         assert_eq!(foreign, unknown, "{method} {path}");
     }
@@ -364,8 +370,8 @@ fn no_tenant_deletes_the_results_of_another_by_flooding() {
     // A proof counts as read only some time after its response.
     let submit = || {
         id_of(&poll_until("room for a task", || {
-            let answer = stranger.post("/api/v1/tasks/merkle", &tree(&new_leaf()));
-            (answer.status != 429).then_some(answer)
+            let response = stranger.post("/api/v1/tasks/merkle", &tree(&new_leaf()));
+            (response.status != 429).then_some(response)
         }))
     };
     for _ in 0..8 {
@@ -410,18 +416,18 @@ fn a_rate_is_told_with_each_submission_and_limited_for_its_tenant_alone() {
     let free = operator.tenant("rate-b", &json!({}));
     let submit = |client: &Client| client.post("/api/v1/tasks/merkle", &tree(&new_leaf()));
     for (status, left) in [(202, 1), (202, 0), (429, 0)] {
-        let answer = submit(&limited);
-        assert_eq!(answer.status, status, "{}", answer.text);
-        assert_eq!(answer.header("ratelimit-policy"), Some("\"submissions\";q=2;w=60"));
-        let limit = answer.header("ratelimit").unwrap();
+        let response = submit(&limited);
+        assert_eq!(response.status, status, "{}", response.text);
+        assert_eq!(response.header("ratelimit-policy"), Some("\"submissions\";q=2;w=60"));
+        let limit = response.header("ratelimit").unwrap();
         assert!(limit.starts_with(&format!("\"submissions\";r={left};t=")), "{limit}");
     }
     let refused = submit(&limited);
     assert_eq!(refused.problem_code(), "quota_exceeded");
     let seconds: u32 = refused.header("retry-after").unwrap().parse().unwrap();
     assert!((1..=61).contains(&seconds), "{seconds}");
-    let answer = submit(&free);
-    assert_eq!((answer.status, answer.header("ratelimit")), (202, None));
+    let response = submit(&free);
+    assert_eq!((response.status, response.header("ratelimit")), (202, None));
 
     let more = json!({"submissions_per_minute_max": 9}).to_string();
     let changed = operator.send("PUT", "/api/v1/tenants/rate-a", &[JSON], more.as_bytes());
@@ -461,9 +467,9 @@ fn add_age_check(client: &Client) {
         circuit[field] = json!(client.upload(&age_check(file)));
     }
     poll_until("the circuit to be added", || {
-        let answer = client.post(CIRCUITS, &circuit);
-        assert!([201, 503].contains(&answer.status), "{}", answer.text);
-        (answer.status == 201).then_some(())
+        let response = client.post(CIRCUITS, &circuit);
+        assert!([201, 503].contains(&response.status), "{}", response.text);
+        (response.status == 201).then_some(())
     });
 }
 
@@ -487,7 +493,9 @@ fn a_tenant_learns_nothing_of_anothers_circuits_and_files_and_cannot_use_them() 
     let proof = proof_of_age(&victim);
     let tenants = operator.get("/api/v1/tenants").json();
     let listed = tenants["tenants"].as_array().unwrap().iter();
-    let stored = listed.filter(|it| it["tenant"] == "circuits-a").map(|it| &it["stored_bytes"]);
+    let stored = listed
+        .filter(|tenant| tenant["tenant"] == "circuits-a")
+        .map(|tenant| &tenant["stored_bytes"]);
     let usage = victim.get("/api/v1/usage").json();
     assert!(usage["stored_bytes"].as_u64().unwrap() > 0, "{usage}");
     assert_eq!(stored.collect::<Vec<_>>(), [&usage["stored_bytes"]]);
@@ -526,9 +534,9 @@ fn a_tenant_learns_nothing_of_anothers_circuits_and_files_and_cannot_use_them() 
     let [foreign, none] = [digest, unknown].map(|digest| {
         let upload = stranger.get(&format!("/api/v1/uploads/{digest}")).json();
         assert_eq!((&upload["received"], &upload["complete"]), (&json!(0), &json!(false)));
-        let answer = stranger.post(CIRCUITS, &json!({"name": "copy", "r1cs": digest}));
-        assert_eq!(answer.status, 400, "{}", answer.text);
-        refusal(&answer, &digest)
+        let response = stranger.post(CIRCUITS, &json!({"name": "copy", "r1cs": digest}));
+        assert_eq!(response.status, 400, "{}", response.text);
+        refusal(&response, &digest)
     });
     assert_eq!(foreign, none);
 
@@ -563,9 +571,9 @@ fn is_as_unknown(
     let [foreign, unknown] = ["age-check", "no-circuit"].map(|circuit| {
         let body = body(circuit);
         let body = if body.is_null() { String::new() } else { body.to_string() };
-        let answer = client.send(method, &path(circuit), &[JSON], body.as_bytes());
-        assert_eq!(answer.status, 404, "{method} {}: {}", path(circuit), answer.text);
-        refusal(&answer, circuit)
+        let response = client.send(method, &path(circuit), &[JSON], body.as_bytes());
+        assert_eq!(response.status, 404, "{method} {}: {}", path(circuit), response.text);
+        refusal(&response, circuit)
     });
     assert_eq!(foreign, unknown);
 }
@@ -635,10 +643,10 @@ fn a_key_is_replaced_without_interruption_and_revoked_at_once() {
     let admin = operator.tenant("rotation", &json!({}));
     let old = operator.key("rotation", "prove");
     let rotate = |key: &Client, body: &Value| {
-        let answer = admin.post(&format!("{}/rotate", key.own_key()), body);
-        assert_eq!(answer.status, 201, "{}", answer.text);
-        assert_eq!(answer.json()["role"], "prove");
-        admin.with(answer.json()["key"].as_str().unwrap())
+        let response = admin.post(&format!("{}/rotate", key.own_key()), body);
+        assert_eq!(response.status, 201, "{}", response.text);
+        assert_eq!(response.json()["role"], "prove");
+        admin.with(response.json()["key"].as_str().unwrap())
     };
     let new = rotate(&old, &json!({}));
     assert!(old.is_accepted() && new.is_accepted());
@@ -674,7 +682,8 @@ fn a_key_is_replaced_without_interruption_and_revoked_at_once() {
 /// body.
 fn begin(client: &Client, path: &str, body: &str) -> TcpStream {
     let mut connection = TcpStream::connect(client.service.addr).unwrap();
-    let (secret, length) = (&client.secret, body.len());
+    let secret = &client.secret;
+    let length = body.len();
     let head = format!(
         "POST {path} HTTP/1.1\r\nhost: localhost\r\nauthorization: Bearer {secret}\r\n\
          content-type: application/json\r\ncontent-length: {length}\r\n\
@@ -682,9 +691,9 @@ fn begin(client: &Client, path: &str, body: &str) -> TcpStream {
     );
     connection.write_all(head.as_bytes()).unwrap();
     let expected = b"HTTP/1.1 100 Continue\r\n\r\n";
-    let mut answer = [0; 25];
-    connection.read_exact(&mut answer).unwrap();
-    assert_eq!(&answer, expected);
+    let mut response = [0; 25];
+    connection.read_exact(&mut response).unwrap();
+    assert_eq!(&response, expected);
     connection
 }
 
@@ -694,19 +703,21 @@ fn a_request_that_began_before_its_key_was_revoked_is_refused() {
     let admin = operator.tenant("late", &json!({"running_tasks_max": 0}));
     let task = id_of(&admin.post("/api/v1/tasks/merkle", &tree(&new_leaf())));
     let is_refused = |mut connection: TcpStream| {
-        let mut answer = String::new();
-        connection.read_to_string(&mut answer).unwrap();
-        assert!(answer.starts_with("HTTP/1.1 401"), "{answer}");
+        let mut response = String::new();
+        connection.read_to_string(&mut response).unwrap();
+        assert!(response.starts_with("HTTP/1.1 401"), "{response}");
     };
 
-    let (thief, body) = (operator.key("late", "admin"), r#"{"name": "mine", "role": "admin"}"#);
+    let thief = operator.key("late", "admin");
+    let body = r#"{"name": "mine", "role": "admin"}"#;
     let mut connection = begin(&thief, KEYS, body);
     assert_eq!(admin.delete(&thief.own_key()).status, 204);
     connection.write_all(body.as_bytes()).unwrap();
     is_refused(connection);
     assert!(!admin.get(KEYS).text.contains("mine"));
 
-    let (thief, body) = (operator.key("late", "read"), json!({"task_ids": [task]}).to_string());
+    let thief = operator.key("late", "read");
+    let body = json!({"task_ids": [task]}).to_string();
     let mut connection = begin(&thief, "/api/v1/tasks/results?wait=60s", &body);
     connection.write_all(body.as_bytes()).unwrap();
     assert_eq!(admin.delete(&thief.own_key()).status, 204);
@@ -721,9 +732,9 @@ fn administrators_manage_the_keys_of_their_own_tenant_alone() {
     for (method, path) in [("DELETE", ""), ("POST", "/rotate")] {
         let unknown = format!("{KEYS}/00000000000000ff");
         let [foreign, unknown] = [victim.own_key(), unknown].map(|key| {
-            let answer = stranger.send(method, &format!("{key}{path}"), &[JSON], b"{}");
-            assert_eq!(answer.status, 404, "{method} {path}: {}", answer.text);
-            refusal(&answer, key.rsplit('/').next().unwrap())
+            let response = stranger.send(method, &format!("{key}{path}"), &[JSON], b"{}");
+            assert_eq!(response.status, 404, "{method} {path}: {}", response.text);
+            refusal(&response, key.rsplit('/').next().unwrap())
         });
         assert_eq!(foreign, unknown);
     }

@@ -12,9 +12,9 @@ fn the_quick_starts_task_is_taken_proved_and_shown() {
     ], "leaf_index": 0});
     let accepted = service.submit(&[], &body);
     assert_eq!(accepted.status, 202, "{}", accepted.text);
-    let answer = accepted.json();
-    let id = answer["task_id"].as_str().unwrap();
-    assert_eq!((&answer["success"], &answer["status"]), (&json!(true), &json!("pending")));
+    let response = accepted.json();
+    let id = response["task_id"].as_str().unwrap();
+    assert_eq!((&response["success"], &response["status"]), (&json!(true), &json!("pending")));
     assert_eq!(accepted.header("location").unwrap(), format!("/api/v1/tasks/{id}"));
     assert!(accepted.header("x-commit-index").unwrap().parse::<u64>().unwrap() > 0);
 
@@ -42,9 +42,9 @@ fn the_path_form_proves_the_same_root_as_the_leaves() {
     assert_ne!(whole["merkle_root"], alone["merkle_root"]);
     // A tree with one leaf has an empty path, and its root is the leaf's node.
     let body = json!({"leaf": leaf, "leaf_index": 0, "path": [], "root": alone["merkle_root"]});
-    let answer = service.submit(&[], &body);
-    assert_eq!(answer.status, 202, "{}", answer.text);
-    let task = service.completed(answer.json()["task_id"].as_str().unwrap());
+    let response = service.submit(&[], &body);
+    assert_eq!(response.status, 202, "{}", response.text);
+    let task = service.completed(response.json()["task_id"].as_str().unwrap());
     assert_eq!(task["merkle_root"], alone["merkle_root"]);
 }
 
@@ -52,12 +52,16 @@ fn the_path_form_proves_the_same_root_as_the_leaves() {
 fn wait_that_passes_answers_the_task_as_it_is() {
     let service = Service::shared();
     let id = service.take(&new_leaf());
-    let answer = service.get(&format!("/api/v1/tasks/{id}?wait=1ms"));
-    assert_eq!(answer.status, 200);
-    assert_eq!(answer.json()["task_id"], id.as_str());
+    let response = service.get(&format!("/api/v1/tasks/{id}?wait=1ms"));
+    assert_eq!(response.status, 200);
+    assert_eq!(response.json()["task_id"], id.as_str());
     for wrong in ["30", "-1s", "soon", ""] {
-        let answer = service.get(&format!("/api/v1/tasks/{id}?wait={wrong}"));
-        assert_eq!((answer.status, &answer.problem()["field"]), (400, &json!("wait")), "{wrong:?}");
+        let response = service.get(&format!("/api/v1/tasks/{id}?wait={wrong}"));
+        assert_eq!(
+            (response.status, &response.problem()["field"]),
+            (400, &json!("wait")),
+            "{wrong:?}"
+        );
     }
 }
 
@@ -65,8 +69,8 @@ fn wait_that_passes_answers_the_task_as_it_is() {
 fn a_stale_answer_says_how_current_it_is() {
     let service = Service::shared();
     let id = service.take(&new_leaf());
-    let answer = service.get(&format!("/api/v1/tasks/{id}?consistency=stale")).json();
-    assert!(answer["as_of"]["index"].as_u64().unwrap() > 0, "{answer}");
+    let response = service.get(&format!("/api/v1/tasks/{id}?consistency=stale")).json();
+    assert!(response["as_of"]["index"].as_u64().unwrap() > 0, "{response}");
     assert_eq!(service.get(&format!("/api/v1/tasks/{id}")).json().get("as_of"), None);
 }
 
@@ -79,21 +83,21 @@ fn a_withdrawn_task_stays_withdrawn_and_a_completed_one_cannot_be() {
 
     // The key of this circuit takes long to make, so the task certainly still waits.
     let deep = vec![format!("0x{}", "1".repeat(10)); 1 << 12];
-    let answer = service.submit(&[], &json!({"leaves": deep, "leaf_index": 5}));
-    assert_eq!(answer.status, 202, "{}", answer.text);
-    let id = answer.json()["task_id"].as_str().unwrap().to_owned();
+    let response = service.submit(&[], &json!({"leaves": deep, "leaf_index": 5}));
+    assert_eq!(response.status, 202, "{}", response.text);
+    let id = response.json()["task_id"].as_str().unwrap().to_owned();
     let waiting = service.get(&format!("/api/v1/tasks/{id}")).json();
     assert_eq!(waiting["status"], "pending");
     assert_eq!(waiting["waiting_for"], "the key of circuit merkle-poseidon-12 is being made");
     for _ in 0..2 {
-        let answer = service.post(&format!("/api/v1/tasks/{id}/cancel"), &[], "{}");
+        let response = service.post(&format!("/api/v1/tasks/{id}/cancel"), &[], "{}");
         assert_eq!(
-            (answer.status, &answer.json()["status"]),
+            (response.status, &response.json()["status"]),
             (200, &json!("cancelled")),
             "{}",
-            answer.text
+            response.text
         );
-        assert!(answer.header("x-commit-index").is_some());
+        assert!(response.header("x-commit-index").is_some());
     }
     assert_eq!(service.get(&format!("/api/v1/tasks/{id}")).json()["status"], "cancelled");
     let with_fields = service.post(&format!("/api/v1/tasks/{id}/cancel"), &[], r#"{"why":1}"#);
@@ -102,9 +106,13 @@ fn a_withdrawn_task_stays_withdrawn_and_a_completed_one_cannot_be() {
 
 #[test]
 fn health_is_compact_and_shows_the_leader() {
-    let answer = Service::shared().get("/health");
-    assert!(answer.text.starts_with(r#"{"status":"healthy","coordinator_id":"#), "{}", answer.text);
-    let health = answer.json();
+    let response = Service::shared().get("/health");
+    assert!(
+        response.text.starts_with(r#"{"status":"healthy","coordinator_id":"#),
+        "{}",
+        response.text
+    );
+    let health = response.json();
     assert_eq!(
         (&health["raft"]["state"], &health["raft"]["is_leader"]),
         (&json!("Leader"), &json!(true))
@@ -208,14 +216,14 @@ fn the_largest_tree_is_taken_while_small_ones_do_not_wait_behind_it_and_one_leaf
     assert_eq!(refused.json()["field"], "leaves");
 
     let largest = json!({"leaves": leaves[..100_000], "leaf_index": 99_999});
-    let answer = std::thread::scope(|scope| {
+    let response = std::thread::scope(|scope| {
         let large = scope.spawn(|| service.submit(&[], &largest));
         let id = service.take(&new_leaf());
         assert_eq!(service.completed(&id)["circuit"], "merkle-poseidon-4");
         large.join().unwrap()
     });
-    assert_eq!(answer.status, 202, "{}", answer.text);
-    let id = answer.json()["task_id"].as_str().unwrap().to_owned();
+    assert_eq!(response.status, 202, "{}", response.text);
+    let id = response.json()["task_id"].as_str().unwrap().to_owned();
     let shown = service.get(&format!("/api/v1/tasks/{id}")).json();
     assert_eq!(shown["circuit"], "merkle-poseidon-20", "{shown}");
     // The key of this circuit takes seconds to make. Tests with smaller trees show that tasks are

@@ -109,9 +109,9 @@ fn each_bad_field_is_named_with_a_reason_and_nothing_is_stored() {
     service.take("0x5");
     let before = service.stored();
     for (what, body, field, reason) in cases() {
-        let answer = service.post("/api/v1/tasks/merkle", &[], &body);
-        assert_eq!(answer.status, 400, "{what}: {}", answer.text);
-        let problem = answer.problem();
+        let response = service.post("/api/v1/tasks/merkle", &[], &body);
+        assert_eq!(response.status, 400, "{what}: {}", response.text);
+        let problem = response.problem();
         assert_eq!(
             (&problem["code"], &problem["field"]),
             (&json!("invalid_field"), &json!(field)),
@@ -140,14 +140,14 @@ fn a_body_that_is_no_json_is_told_where_and_nothing_is_stored() {
         ("a raw null byte", b"{\"leaves\":[\"0x1\0\"]}", "control character"),
     ];
     for (what, body, expected) in bodies {
-        let answer = service.send(
+        let response = service.send(
             "POST",
             "/api/v1/tasks/merkle",
             &[("content-type", "application/json")],
             body,
         );
-        assert_eq!(answer.status, 400, "{what}: {}", answer.text);
-        let problem = answer.problem();
+        assert_eq!(response.status, 400, "{what}: {}", response.text);
+        let problem = response.problem();
         assert_eq!(problem["code"], "invalid_json", "{what}");
         assert!(
             problem["detail"].as_str().unwrap().contains(expected),
@@ -171,9 +171,9 @@ fn no_refusal_repeats_a_leaf() {
         json!({"leaf": format!("0x{secret}"), "leaf_index": 0, "path": [], "root": "0x1"})
             .to_string(),
     ] {
-        let answer = service.post("/api/v1/tasks/merkle", &[], &body);
-        assert_eq!(answer.status, 400, "{}", answer.text);
-        assert!(!answer.text.contains(secret), "{}", answer.text);
+        let response = service.post("/api/v1/tasks/merkle", &[], &body);
+        assert_eq!(response.status, 400, "{}", response.text);
+        assert!(!response.text.contains(secret), "{}", response.text);
     }
 }
 
@@ -183,9 +183,9 @@ fn what_a_later_version_brings_is_said_to_be_missing() {
     for (name, value) in [("hash", "sha256"), ("webhook_url", "https://example.com/hook")] {
         let mut body = tree("0x1");
         body[name] = json!(value);
-        let answer = service.submit(&[], &body);
-        assert_eq!(answer.status, 400);
-        let problem = answer.problem();
+        let response = service.submit(&[], &body);
+        assert_eq!(response.status, 400);
+        let problem = response.problem();
         assert_eq!((&problem["code"], &problem["field"]), (&json!("not_supported"), &json!(name)));
     }
     let addition = service.post("/api/v1/tasks/addition", &[], r#"{"a":1,"b":2}"#);
@@ -207,6 +207,6 @@ fn a_body_of_the_limit_is_read() {
     let service = Service::shared();
     let mut body = tree(&crate::api::service::new_leaf()).to_string();
     body.push_str(&" ".repeat(BODY_LIMIT_BYTES - body.len()));
-    let answer = service.post("/api/v1/tasks/merkle", &[], &body);
-    assert_eq!(answer.status, 202, "{}", answer.text);
+    let response = service.post("/api/v1/tasks/merkle", &[], &body);
+    assert_eq!(response.status, 202, "{}", response.text);
 }

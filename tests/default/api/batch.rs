@@ -10,9 +10,9 @@ fn submit(service: &Service, headers: &[(&str, &str)], tasks: &Value) -> Respons
 
 fn results(service: &Service, headers: &[(&str, &str)], ids: &Value) -> Value {
     let body = json!({"task_ids": ids}).to_string();
-    let answer = service.post("/api/v1/tasks/results?wait=60s", headers, &body);
-    assert_eq!(answer.status, 200, "{}", answer.text);
-    answer.json()
+    let response = service.post("/api/v1/tasks/results?wait=60s", headers, &body);
+    assert_eq!(response.status, 200, "{}", response.text);
+    response.json()
 }
 
 fn listed(service: &Service, query: &str) -> Vec<String> {
@@ -66,9 +66,9 @@ fn a_wrong_submission_is_named_and_nothing_of_its_batch_is_stored() {
         (json!({"circuit": "merkle-poseidon-4", "inputs": {}}), 400, "tasks[1].circuit"),
         (path, 400, "tasks[1].path"),
     ] {
-        let answer = submit(&service, &[], &json!([tree("0x1"), wrong]));
-        let problem = answer.problem();
-        assert_eq!((answer.status, &problem["field"]), (status, &json!(field)), "{problem}");
+        let response = submit(&service, &[], &json!([tree("0x1"), wrong]));
+        let problem = response.problem();
+        assert_eq!((response.status, &problem["field"]), (status, &json!(field)), "{problem}");
         assert!(problem["detail"].as_str().unwrap().starts_with(&format!("{field}: ")));
     }
     assert_eq!(service.stored(), 0);
@@ -80,7 +80,8 @@ fn a_quota_refuses_the_whole_batch_and_tenants_see_only_their_own_tasks() {
     let of_operators = service.take("0x1");
     let shop = tenant(&service, "shop", &json!({"submissions_per_minute_max": 4}));
     let bank = tenant(&service, "bank", &json!({"open_tasks_max": 2}));
-    let (shop, bank) = ([("authorization", &*shop)], [("authorization", &*bank)]);
+    let shop = [("authorization", &*shop)];
+    let bank = [("authorization", &*bank)];
     let three = json!([tree("0x1"), tree("0x2"), tree("0x3")]);
     let never = submit(&service, &bank, &three);
     assert!(never.status == 400 && never.text.contains("at most 2"), "{}", never.text);
@@ -106,9 +107,9 @@ fn tasks_are_found_by_their_labels_and_the_time_of_their_submission() {
     let with = |leaf: &str, meta: Value| {
         let mut body = tree(leaf);
         body["meta"] = meta;
-        let answer = service.submit(&[], &body);
-        assert_eq!(answer.status, 202, "{}", answer.text);
-        answer.json()["task_id"].as_str().unwrap().to_owned()
+        let response = service.submit(&[], &body);
+        assert_eq!(response.status, 202, "{}", response.text);
+        response.json()["task_id"].as_str().unwrap().to_owned()
     };
     let first = with("0x1", json!({"order": "4711", "env": "a b"}));
     let second = with("0x2", json!({"order": "4712", "env": "a b"}));
@@ -140,9 +141,9 @@ fn a_failed_task_can_be_submitted_again_with_its_input_and_others_say_why_not() 
     let prove = |padding: usize, options: &str| {
         let inputs = r#"{"min": 1, "max": 3, "message": 0, "value": 2, "blinding": "0x7c1e94d2a85f03b6e9417ad0c35b82f6d1" "#;
         let body = format!(r#"{{"inputs": {inputs}{}}}, {options}}}"#, " ".repeat(padding));
-        let answer = service.post("/api/v1/circuits/range/prove", &[], &body);
-        assert_eq!(answer.status, 202, "{}", answer.text);
-        answer.json()["task_id"].as_str().unwrap().to_owned()
+        let response = service.post("/api/v1/circuits/range/prove", &[], &body);
+        assert_eq!(response.status, 202, "{}", response.text);
+        response.json()["task_id"].as_str().unwrap().to_owned()
     };
     let retry = |id: &str| {
         let key = [("idempotency-key", &*format!("again {id}"))];
@@ -166,9 +167,9 @@ fn a_failed_task_can_be_submitted_again_with_its_input_and_others_say_why_not() 
 
     let waiting = prove(0, r#""priority": "low""#);
     let refusal = |id: &str| {
-        let answer = retry(id);
-        assert_eq!((answer.status, answer.problem_code()), (409, "not_retryable".to_owned()));
-        answer.json()["detail"].as_str().unwrap().to_owned()
+        let response = retry(id);
+        assert_eq!((response.status, response.problem_code()), (409, "not_retryable".to_owned()));
+        response.json()["detail"].as_str().unwrap().to_owned()
     };
     assert!(refusal(&waiting).contains("it has not ended"));
     service.post(&format!("/api/v1/tasks/{waiting}/cancel"), &[], "");
@@ -211,6 +212,6 @@ fn every_wrong_submission_of_a_batch_is_named() {
     let wrong = json!({"circuit": "none", "inputs": {}});
     let refused = submit(&service, &[], &json!([wrong, tree("0x1"), wrong])).problem();
     let fields: Vec<_> =
-        refused["errors"].as_array().unwrap().iter().map(|it| &it["field"]).collect();
+        refused["errors"].as_array().unwrap().iter().map(|error| &error["field"]).collect();
     assert_eq!(fields, ["tasks[0]", "tasks[2]"]);
 }

@@ -13,17 +13,17 @@ fn a_circuit_gets_another_key_and_old_proofs_keep_theirs() {
         let body = json!({"circuit": circuit, "replaces": replaces}).to_string();
         service.post("/api/v1/cluster/replace-key", &[], &body)
     };
-    let answer = replace(&before["verifying_key"]);
-    assert_eq!(answer.status, 200, "{}", answer.text);
-    let new_key = answer.json()["verifying_key"].clone();
+    let response = replace(&before["verifying_key"]);
+    assert_eq!(response.status, 200, "{}", response.text);
+    let new_key = response.json()["verifying_key"].clone();
     assert_ne!(new_key, before["verifying_key"]);
 
     let after = service.completed(&service.take(&new_leaf()));
     assert_eq!(after["verifying_key"], new_key);
     let valid = |task: &Value, key: &Value| {
         let body = json!({"circuit": key, "proof": task["proof"], "public_inputs": task["snarkjs"]["publicSignals"]});
-        let answer = service.post("/api/v1/proofs/verify", &[], &body.to_string());
-        answer.json()["valid"].as_bool().unwrap_or_else(|| panic!("{}", answer.text))
+        let response = service.post("/api/v1/proofs/verify", &[], &body.to_string());
+        response.json()["valid"].as_bool().unwrap_or_else(|| panic!("{}", response.text))
     };
     assert!(valid(&before, &before["verifying_key"]) && valid(&after, &new_key));
     assert!(valid(&after, &json!(circuit)) && !valid(&before, &json!(circuit)));

@@ -62,14 +62,14 @@ fn the_service_agrees_with_the_table() {
     for claim in claims("service").into_iter().filter(|claim| !claim.allows_test_key) {
         let [key, public, proof] = claim.files;
         let body = format!(r#"{{"verifying_key":{key},"publicSignals":{public},"proof":{proof}}}"#);
-        let answer = Service::shared().post("/api/v1/proofs/verify", &[], &body);
-        let field = answer.body["field"].as_str().unwrap_or_default();
-        let found = match answer.status {
-            200 if answer.body["valid"] == true => "valid",
-            400 if field.starts_with("verifying_key") => key_verdict(&answer.text),
+        let response = Service::shared().post("/api/v1/proofs/verify", &[], &body);
+        let field = response.body["field"].as_str().unwrap_or_default();
+        let found = match response.status {
+            200 if response.body["valid"] == true => "valid",
+            400 if field.starts_with("verifying_key") => key_verdict(&response.text),
             200 | 400 => "invalid",
             _ => "a failure",
         };
-        assert_eq!(found, claim.verdict, "{}: {}", claim.name, answer.text);
+        assert_eq!(found, claim.verdict, "{}: {}", claim.name, response.text);
     }
 }

@@ -5,9 +5,9 @@ use crate::api::service::Service;
 #[test]
 fn a_lone_node_is_a_cluster_of_one_that_leads() {
     let service = Service::shared();
-    let answer = service.send("GET", "/api/v1/cluster", &[], b"");
-    assert_eq!(answer.status, 200, "{}", answer.text);
-    let cluster = answer.json();
+    let response = service.send("GET", "/api/v1/cluster", &[], b"");
+    assert_eq!(response.status, 200, "{}", response.text);
+    let cluster = response.json();
     let members = cluster["members"].as_array().unwrap();
     assert_eq!(members.len(), 1, "{cluster}");
     assert_eq!(
@@ -24,9 +24,9 @@ fn a_lone_node_is_a_cluster_of_one_that_leads() {
 
 #[test]
 fn the_worker_of_the_node_is_listed_with_what_it_can_do() {
-    let answer = Service::shared().send("GET", "/api/v1/workers", &[], b"");
-    assert_eq!(answer.status, 200, "{}", answer.text);
-    let list = answer.json();
+    let response = Service::shared().send("GET", "/api/v1/workers", &[], b"");
+    assert_eq!(response.status, 200, "{}", response.text);
+    let list = response.json();
     let [worker] = &list["workers"].as_array().unwrap()[..] else { panic!("{list}") };
     assert_eq!(
         (&worker["worker_id"], &worker["state"]),
@@ -43,10 +43,10 @@ fn changes_of_the_cluster_are_refused_by_field_by_member_and_by_rule() {
     let service = Service::shared();
     let json = [("Content-Type", "application/json")];
     let change = |action: &str, body: &str| {
-        let answer =
+        let response =
             service.send("POST", &format!("/api/v1/cluster/{action}"), &json, body.as_bytes());
-        let problem = answer.problem();
-        (answer.status, problem["code"].as_str().unwrap().to_owned(), problem["field"].clone())
+        let problem = response.problem();
+        (response.status, problem["code"].as_str().unwrap().to_owned(), problem["field"].clone())
     };
     assert_eq!(change("remove", "{}"), (400, "invalid_field".into(), "member".into()));
     assert_eq!(
@@ -66,10 +66,10 @@ fn an_addition_that_cannot_be_made_names_the_field() {
     let service = Service::shared();
     let add = |body: &str| {
         let json = [("Content-Type", "application/json")];
-        let answer = service.send("POST", "/api/v1/cluster/add", &json, body.as_bytes());
-        let problem = answer.problem();
+        let response = service.send("POST", "/api/v1/cluster/add", &json, body.as_bytes());
+        let problem = response.problem();
         let text = |name: &str| problem[name].as_str().unwrap_or_default().to_owned();
-        (answer.status, text("code"), text("field"))
+        (response.status, text("code"), text("field"))
     };
     let wrong = |field: &str| (400, "invalid_field".to_owned(), field.to_owned());
     assert_eq!(add(r#"{"address": "127.0.0.1:1"}"#), wrong("member"));

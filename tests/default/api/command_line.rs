@@ -165,9 +165,9 @@ fn a_root_is_computed_without_the_service_and_its_path_submitted() {
     let root = succeeded(&["merkle", "root", text(&lines)]);
     assert!(root.starts_with("0x11cd043d") && root.len() == 67, "{root}");
     assert_eq!(succeeded(&["merkle", "root", text(&array)]), root);
-    let answer = succeeded(&["merkle", "root", text(&lines), "--output", "json"]);
-    let answer: Value = serde_json::from_str(&answer).unwrap();
-    assert_eq!(answer, serde_json::json!({"root": root.trim(), "depth": 2}));
+    let response = succeeded(&["merkle", "root", text(&lines), "--output", "json"]);
+    let response: Value = serde_json::from_str(&response).unwrap();
+    assert_eq!(response, serde_json::json!({"root": root.trim(), "depth": 2}));
 
     let opened = succeeded(&["merkle", "root", text(&lines), "--index", "1"]);
     assert!(opened.contains(root.trim()) && opened.contains("depth 2"), "{opened}");
@@ -267,7 +267,8 @@ fn a_missing_file_is_named_by_the_check_and_by_the_node_and_both_end_with_2() {
 fn a_data_key_file_that_no_node_would_take_is_found_by_the_check() {
     let folder = tempfile::tempdir().unwrap();
     let check = |keys: &str| {
-        let (keys, data) = (in_folder(&folder, "data.key", keys), text(folder.path()).to_owned());
+        let keys = in_folder(&folder, "data.key", keys);
+        let data = text(folder.path()).to_owned();
         let content = format!("storage:\n  key_file: {}\n  data_dir: {data}\n", text(&keys));
         let config = in_folder(&folder, "dev.yaml", &content);
         run(&["config", "check", "--role", "dev", "--config", text(&config)])

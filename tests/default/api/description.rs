@@ -25,9 +25,9 @@ fn the_description_is_the_one_that_is_held() {
 
 #[test]
 fn the_served_description_is_openapi_3_1() {
-    let answer = Service::shared().get("/openapi.json");
-    assert_eq!(answer.text, zkpnet_http::openapi_json());
-    assert!(answer.json()["openapi"].as_str().unwrap().starts_with("3.1"));
+    let response = Service::shared().get("/openapi.json");
+    assert_eq!(response.text, zkpnet_http::openapi_json());
+    assert!(response.json()["openapi"].as_str().unwrap().starts_with("3.1"));
 }
 
 /// The path with a value for each parameter.
@@ -43,14 +43,14 @@ fn every_described_path_takes_its_methods_and_no_other() {
         for method in METHODS {
             // A stream of events would not end. This id makes it an error.
             let headers = [("last-event-id", "none")];
-            let answer = service.send(&method.to_uppercase(), &concrete(path), &headers, b"");
+            let response = service.send(&method.to_uppercase(), &concrete(path), &headers, b"");
             if operations.get(method).is_some() {
-                let is_missing = matches!(answer.status, 404 | 405)
+                let is_missing = matches!(response.status, 404 | 405)
                     && ["unknown_path", "method_not_allowed"]
-                        .contains(&answer.problem()["code"].as_str().unwrap());
-                assert!(!is_missing, "{method} {path}: {}", answer.text);
+                        .contains(&response.problem()["code"].as_str().unwrap());
+                assert!(!is_missing, "{method} {path}: {}", response.text);
             } else {
-                assert_eq!(answer.status, 405, "{method} {path}: {}", answer.text);
+                assert_eq!(response.status, 405, "{method} {path}: {}", response.text);
             }
         }
     }

@@ -33,7 +33,7 @@ fn completions<'a>(events: impl IntoIterator<Item = &'a SentEvent>) -> BTreeMap<
 }
 
 /// The log entry and the task's number in the event's id.
-fn place(event: &SentEvent) -> (u64, u64) {
+fn position(event: &SentEvent) -> (u64, u64) {
     let mut parts = event.id.split('-').skip(1).map(|part| part.parse().unwrap());
     (parts.next().unwrap(), parts.next().unwrap())
 }
@@ -69,7 +69,7 @@ fn a_client_that_was_away_misses_nothing_and_gets_nothing_twice() {
     let second = until_completed(stream, &rest);
 
     let all: Vec<&SentEvent> = first.iter().chain(&second).collect();
-    assert!(all.is_sorted_by(|a, b| place(a) < place(b)), "{all:#?}");
+    assert!(all.is_sorted_by(|a, b| position(a) < position(b)), "{all:#?}");
     let expected: BTreeMap<String, u32> =
         seen.iter().chain(&missed).map(|task| (task.clone(), 1)).collect();
     assert_eq!(completions(all), expected);
@@ -98,8 +98,8 @@ fn a_tasks_stream_begins_with_its_state_and_ends_after_its_end() {
 fn a_wrong_last_event_id_is_400_and_one_of_another_cluster_begins_again() {
     let service = Service::shared();
     for wrong in ["", "7", "latest", "0a-1", "0a-1-2-3"] {
-        let answer = service.events(EVENTS, &[("last-event-id", wrong)]).err().unwrap();
-        assert_eq!((answer.status, &answer.problem()["field"]), (400, &json!("Last-Event-ID")));
+        let response = service.events(EVENTS, &[("last-event-id", wrong)]).err().unwrap();
+        assert_eq!((response.status, &response.problem()["field"]), (400, &json!("Last-Event-ID")));
     }
     let headers = [("last-event-id", "00000000-1-1")];
     let reset = service.events(EVENTS, &headers).unwrap().next().unwrap();
@@ -125,10 +125,10 @@ fn a_tenant_sees_no_events_of_another() {
     let unknown = "01890a5d-ac96-774b-bcce-b302099a8057";
     for path in ["events", "explain"] {
         let details = [foreign.as_str(), unknown].map(|task| {
-            let answer =
+            let response =
                 service.send("GET", &format!("/api/v1/tasks/{task}/{path}"), &headers, b"");
-            assert_eq!((answer.status, answer.problem_code().as_str()), (404, "unknown_task"));
-            answer.json()["detail"].as_str().unwrap().replace(task, "")
+            assert_eq!((response.status, response.problem_code().as_str()), (404, "unknown_task"));
+            response.json()["detail"].as_str().unwrap().replace(task, "")
         });
         assert_eq!(details[0], details[1]);
     }
@@ -178,9 +178,9 @@ fn only_an_event_source_gets_a_stream_in_place_of_a_temporary_refusal() {
     };
     let of_task = "/api/v1/tasks/01890a5d-ac96-774b-bcce-b302099a8057/events";
     for path in [EVENTS, of_task] {
-        let answer = refused(path, &source);
-        assert_eq!((answer.status, answer.text.as_str()), (200, ": status 503\nretry: 1000\n"));
-        assert_eq!(answer.header("content-type"), Some("text/event-stream"));
+        let response = refused(path, &source);
+        assert_eq!((response.status, response.text.as_str()), (200, ": status 503\nretry: 1000\n"));
+        assert_eq!(response.header("content-type"), Some("text/event-stream"));
     }
     let [accept, no_cache, browser] = source;
     let with_key = [accept, no_cache, browser, ("authorization", "Bearer zkp_1")];

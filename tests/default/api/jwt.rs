@@ -21,7 +21,8 @@ struct Provider {
 
 impl Provider {
     fn new(key_id: &'static str) -> Self {
-        let (kind, random) = (&ECDSA_P256_SHA256_FIXED_SIGNING, SystemRandom::new());
+        let kind = &ECDSA_P256_SHA256_FIXED_SIGNING;
+        let random = SystemRandom::new();
         let document = EcdsaKeyPair::generate_pkcs8(kind, &random).unwrap();
         let key = EcdsaKeyPair::from_pkcs8(kind, document.as_ref()).unwrap();
         Self { key, key_id, random }
@@ -91,8 +92,12 @@ fn a_token_of_the_identity_provider_gives_a_tenant_and_a_role() {
     assert_eq!(tasks["tasks"][0]["submitted_by"], "jwt:client-7");
     // The role is too small for the first, and no role of another tenant permits the second.
     for (path, role) in [("/api/v1/keys", "prove"), ("/api/v1/tenants", "admin")] {
-        let answer = get(client, path, &provider.token(&json!({"zkpnet_role": role})));
-        assert_eq!((answer.status, answer.problem_code().as_str()), (403, "forbidden"), "{path}");
+        let response = get(client, path, &provider.token(&json!({"zkpnet_role": role})));
+        assert_eq!(
+            (response.status, response.problem_code().as_str()),
+            (403, "forbidden"),
+            "{path}"
+        );
     }
 
     let point: &[u8] = provider.key.public_key().as_ref();
@@ -113,9 +118,9 @@ fn a_token_of_the_identity_provider_gives_a_tenant_and_a_role() {
     let reasons: BTreeSet<String> = wrong
         .iter()
         .map(|token| {
-            let answer = get(client, "/api/v1/usage", token);
-            assert_eq!(answer.status, 401, "{}", answer.text);
-            answer.problem()["detail"].to_string()
+            let response = get(client, "/api/v1/usage", token);
+            assert_eq!(response.status, 401, "{}", response.text);
+            response.problem()["detail"].to_string()
         })
         .collect();
     assert_eq!(reasons.len(), 1, "the answer tells what is wrong: {reasons:?}");
@@ -133,7 +138,8 @@ fn a_token_of_the_identity_provider_gives_a_tenant_and_a_role() {
 #[test]
 fn a_new_file_of_keys_replaces_the_earlier_keys() {
     let folder = tempfile::tempdir().unwrap();
-    let (data, key_file) = (folder.path().join("data"), folder.path().join("jwks.json"));
+    let data = folder.path().join("data");
+    let key_file = folder.path().join("jwks.json");
     let [first, second] = ["first", "second"].map(Provider::new);
     std::fs::write(&key_file, first.key_set()).unwrap();
     let settings = [
@@ -159,7 +165,8 @@ fn a_new_file_of_keys_replaces_the_earlier_keys() {
 #[test]
 fn tokens_of_keycloak_and_kubernetes_work_and_an_unknown_key_is_in_the_log() {
     let folder = tempfile::tempdir().unwrap();
-    let (data, key_file) = (folder.path().join("data"), folder.path().join("jwks.json"));
+    let data = folder.path().join("data");
+    let key_file = folder.path().join("jwks.json");
     let provider = Provider::new("first");
     std::fs::write(&key_file, provider.key_set()).unwrap();
     let settings = [
@@ -191,6 +198,7 @@ fn tokens_of_keycloak_and_kubernetes_work_and_an_unknown_key_is_in_the_log() {
     }
     // The log keeps its order, so this request's line follows all warnings.
     node.client.get("/the-last-request").unwrap();
-    let log = poll_until("the log", || Some(node.said()).filter(|it| it.contains("the-last-req")));
+    let log =
+        poll_until("the log", || Some(node.said()).filter(|log| log.contains("the-last-req")));
     assert!((1..10).contains(&log.matches("rotated-key").count()), "{log}");
 }

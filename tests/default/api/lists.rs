@@ -18,7 +18,8 @@ fn pages_give_every_task_once_newest_first() {
     let mut submitted: Vec<String> =
         (1..=7).map(|number| service.take(&format!("0x{number}"))).collect();
     submitted.reverse();
-    let (mut listed, mut path) = (Vec::new(), "/api/v1/tasks?limit=3".to_owned());
+    let mut listed = Vec::new();
+    let mut path = "/api/v1/tasks?limit=3".to_owned();
     loop {
         let page = service.get(&path).json();
         assert!(page["tasks"].as_array().unwrap().len() <= 3);
@@ -43,8 +44,12 @@ fn a_cursor_that_was_changed_or_belongs_to_another_list_is_400() {
         format!("/api/v1/tasks?status=pending&cursor={cursor}"),
         "/api/v1/tasks?cursor=".to_owned(),
     ] {
-        let answer = service.get(&path);
-        assert_eq!((answer.status, &answer.problem()["field"]), (400, &json!("cursor")), "{path}");
+        let response = service.get(&path);
+        assert_eq!(
+            (response.status, &response.problem()["field"]),
+            (400, &json!("cursor")),
+            "{path}"
+        );
     }
     assert_eq!(service.get(&format!("/api/v1/tasks?cursor={cursor}")).status, 200);
 }

@@ -14,12 +14,13 @@ fn root(body: &Value) -> Response {
 
 #[test]
 fn a_root_is_answered_and_with_an_index_the_path_that_a_task_accepts() {
-    let answer = root(&json!({"leaves": LEAVES})).json();
-    assert_eq!((&answer["root"], &answer["depth"]), (&json!(ROOT), &json!(2)));
-    assert_eq!(answer.get("path"), None);
+    let response = root(&json!({"leaves": LEAVES})).json();
+    assert_eq!((&response["root"], &response["depth"]), (&json!(ROOT), &json!(2)));
+    assert_eq!(response.get("path"), None);
     for (index, leaf) in LEAVES.iter().enumerate() {
-        let answer = root(&json!({"leaves": LEAVES, "leaf_index": index})).json();
-        let (root, path) = (&answer["root"], &answer["path"]);
+        let response = root(&json!({"leaves": LEAVES, "leaf_index": index})).json();
+        let root = &response["root"];
+        let path = &response["path"];
         let task = json!({"leaf": leaf, "leaf_index": index, "path": path, "root": root});
         let submitted = Service::shared().submit(&[], &task);
         assert_eq!((submitted.status, root), (202, &json!(ROOT)), "{}", submitted.text);
@@ -30,12 +31,12 @@ fn a_root_is_answered_and_with_an_index_the_path_that_a_task_accepts() {
 #[test]
 fn a_large_tree_has_the_same_root_as_its_task() {
     let leaves: Vec<String> = (0..1000).map(|leaf| format!("{leaf:#x}")).collect();
-    let answer = root(&json!({"leaves": leaves})).json();
-    assert_eq!(answer["depth"], 10, "{answer}");
+    let response = root(&json!({"leaves": leaves})).json();
+    assert_eq!(response["depth"], 10, "{response}");
     let task = Service::shared().submit(&[], &json!({"leaves": leaves, "leaf_index": 999})).json();
     let task =
         Service::shared().get(&format!("/api/v1/tasks/{}", task["task_id"].as_str().unwrap()));
-    assert_eq!(task.json()["merkle_root"], answer["root"]);
+    assert_eq!(task.json()["merkle_root"], response["root"]);
 }
 
 #[test]
@@ -47,8 +48,8 @@ fn wrong_leaves_are_named_and_not_repeated() {
         (json!({"leaves": LEAVES, "leaf_index": 3}), "leaf_index"),
         (json!({"leaves": LEAVES, "path": []}), "path"),
     ] {
-        let answer = root(&body);
-        assert_eq!((answer.status, &answer.problem()["field"]), (400, &json!(field)));
-        assert!(!answer.text.contains("5ec2e7"), "{}", answer.text);
+        let response = root(&body);
+        assert_eq!((response.status, &response.problem()["field"]), (400, &json!(field)));
+        assert!(!response.text.contains("5ec2e7"), "{}", response.text);
     }
 }

@@ -5,7 +5,7 @@ use crate::api::http::HttpClient;
 use crate::api::service::Service;
 use serde_json::json;
 use zkpnet_http::{Permission, RULES};
-use zkpnet_test_support::lab::{Entrance, Lab};
+use zkpnet_test_support::lab::{JoinMode, Lab};
 
 const JSON: (&str, &str) = ("content-type", "application/json");
 const PROVE: &str = "/api/v1/circuits/range/prove";
@@ -57,8 +57,8 @@ fn assert_options_are_refused(client: &HttpClient, bearer: &str) {
     let key = ("idempotency-key", "once");
     assert_eq!(refused_field("POST", "/api/v1/keys", key, r#"{"name": "a"}"#), "Idempotency-Key");
     assert_eq!(refused_field("DELETE", "/api/v1/circuits/a", ("if-match", "*"), ""), "If-Match");
-    let piece = ("content-range", "bytes 0-3/8");
-    assert_eq!(refused_field("POST", PROVE, piece, &task), "Content-Range");
+    let chunk = ("content-range", "bytes 0-3/8");
+    assert_eq!(refused_field("POST", PROVE, chunk, &task), "Content-Range");
     let packed = [JSON, ("content-encoding", "gzip")];
     assert_eq!(client.send("POST", PROVE, &packed, task.as_bytes()).status, 415);
     // A read is safe to repeat as it is.
@@ -68,13 +68,13 @@ fn assert_options_are_refused(client: &HttpClient, bearer: &str) {
 #[test]
 fn an_option_that_would_have_no_effect_is_refused_and_stores_nothing() {
     let lab = Lab::new();
-    let places = lab.places(1, "data");
-    let mut coordinator = lab.coordinator(&places[0], &Entrance::Founds(&places));
-    coordinator.until_ready(&places[0].client());
-    let (mut process, gateway) = lab.gateway(&places, &[]);
+    let hosts = lab.hosts(1, "data");
+    let mut coordinator = lab.coordinator(&hosts[0], &JoinMode::Founds(&hosts));
+    coordinator.until_ready(&hosts[0].client());
+    let (mut process, gateway) = lab.gateway(&hosts, &[]);
     process.until_ready(&gateway);
     let bearer = format!("Bearer {}", std::fs::read_to_string(lab.path("token")).unwrap().trim());
-    for client in [places[0].client(), gateway] {
+    for client in [hosts[0].client(), gateway] {
         assert_options_are_refused(&HttpClient::new(client.address().parse().unwrap()), &bearer);
     }
 }

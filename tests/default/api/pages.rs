@@ -74,9 +74,9 @@ impl Node {
         let body = json!({"witness": BASE64_STANDARD.encode(file.get_ref())}).to_string();
         let path = format!("/api/v1/circuits/c{outputs}/prove");
         let submit = |_| {
-            let answer = self.node.client.send("POST", &path, &[], body.as_bytes()).unwrap();
-            assert_eq!(answer.status, 202, "{}", answer.text);
-            answer.body["task_id"].clone()
+            let response = self.node.client.send("POST", &path, &[], body.as_bytes()).unwrap();
+            assert_eq!(response.status, 202, "{}", response.text);
+            response.body["task_id"].clone()
         };
         let mut ids: Vec<_> = (0..count).map(submit).collect();
         ids.reverse();
@@ -85,7 +85,8 @@ impl Node {
 
     /// Follows the cursors. With a body, the requests are POSTs.
     fn pages(&self, path: &str, body: &str) -> Vec<Value> {
-        let (mut pages, mut next) = (Vec::new(), Some(format!("/api/v1/{path}")));
+        let mut pages = Vec::new();
+        let mut next = Some(format!("/api/v1/{path}"));
         let method = if body.is_empty() { "GET" } else { "POST" };
         let mark = if path.contains('?') { '&' } else { '?' };
         while let Some(target) = next {
@@ -97,7 +98,7 @@ impl Node {
             assert!(pages.len() < 20, "the list does not end");
             next = page.body["next_cursor"]
                 .as_str()
-                .map(|it| format!("/api/v1/{path}{mark}cursor={it}"));
+                .map(|cursor| format!("/api/v1/{path}{mark}cursor={cursor}"));
             pages.push(page.body);
         }
         pages
@@ -136,15 +137,16 @@ fn a_page_of_tasks_ends_at_its_size_or_its_limit_and_has_at_least_one() {
 #[ignore = "is slow"]
 fn results_come_in_pages_that_a_gateway_accepts() {
     let node = Node::start(&[]);
-    let (known, unknown) = (node.submit(6, 125), vec![json!(uuid::Uuid::nil().to_string())]);
+    let known = node.submit(6, 125);
+    let unknown = vec![json!(uuid::Uuid::nil().to_string())];
     let asked = [unknown.clone(), known.clone()].concat();
     let body = json!({"task_ids": asked}).to_string();
     let pages = node.pages("tasks/results?wait=60s", &body);
     assert_eq!(tasks(&pages), (known, vec![4, 2]));
     assert!(pages.iter().all(|page| page["unknown"] == json!(unknown)));
 
-    let (path, headers) =
-        ("/api/v1/tasks/results?cursor=7", [("content-type", "application/json")]);
+    let path = "/api/v1/tasks/results?cursor=7";
+    let headers = [("content-type", "application/json")];
     let beyond = node.node.client.send("POST", path, &headers, body.as_bytes()).unwrap();
     assert_eq!((beyond.status, &beyond.body["field"]), (400, &json!("cursor")));
 }

@@ -9,9 +9,9 @@ fn an_unknown_path_is_a_problem() {
     for path in
         ["/nope", "/api/v1", "/api/v1/tasks/", "/api/v2/tasks", "/health/", "//health", "/%00"]
     {
-        let answer = service.get(path);
+        let response = service.get(path);
         assert_eq!(
-            (answer.status, &answer.problem()["code"]),
+            (response.status, &response.problem()["code"]),
             (404, &json!("unknown_path")),
             "{path}"
         );
@@ -31,22 +31,22 @@ fn a_wrong_method_is_405_and_says_which_are_right() {
         ("PUT", "/api/v1/tasks/01890a5d-ac96-774b-bcce-b302099a8057", "GET, HEAD, DELETE"),
         ("FROB", "/", "GET, HEAD"),
     ] {
-        let answer = service.send(method, path, &[], b"");
+        let response = service.send(method, path, &[], b"");
         assert_eq!(
-            (answer.status, answer.header("allow")),
+            (response.status, response.header("allow")),
             (405, Some(allow)),
             "{method} {path}: {}",
-            answer.text
+            response.text
         );
-        assert_eq!(answer.problem()["code"], "method_not_allowed");
+        assert_eq!(response.problem()["code"], "method_not_allowed");
     }
 }
 
 #[test]
 fn head_answers_as_get_does_without_a_body() {
-    let answer = Service::shared().send("HEAD", "/health", &[], b"");
-    assert_eq!((answer.status, answer.text.as_str()), (200, ""));
-    assert_eq!(answer.header("content-type"), Some("application/json"));
+    let response = Service::shared().send("HEAD", "/health", &[], b"");
+    assert_eq!((response.status, response.text.as_str()), (200, ""));
+    assert_eq!(response.header("content-type"), Some("application/json"));
 }
 
 #[test]
@@ -63,9 +63,9 @@ fn only_uncompressed_json_is_taken() {
         &[("content-type", "application/json; charset=latin1")],
         &[("content-type", "application/json"), ("content-encoding", "gzip")],
     ] {
-        let answer = send(wrong);
+        let response = send(wrong);
         assert_eq!(
-            (answer.status, &answer.problem()["code"]),
+            (response.status, &response.problem()["code"]),
             (415, &json!("unsupported_media_type")),
             "{wrong:?}"
         );
@@ -78,8 +78,8 @@ fn only_uncompressed_json_is_taken() {
 fn a_request_id_is_taken_when_it_is_sane_and_made_when_it_is_not() {
     let service = Service::shared();
     let id_of = |id: &str, path: &str| {
-        let answer = service.send("GET", path, &[("x-request-id", id)], b"");
-        answer.header("x-request-id").unwrap().to_owned()
+        let response = service.send("GET", path, &[("x-request-id", id)], b"");
+        response.header("x-request-id").unwrap().to_owned()
     };
     for path in ["/health", "/nope", "/api/v1/tasks?limit=x", "/metrics"] {
         assert_eq!(id_of("my-id/1", path), "my-id/1", "{path}");
@@ -95,9 +95,9 @@ fn a_request_id_is_taken_when_it_is_sane_and_made_when_it_is_not() {
 fn every_answer_forbids_sniffing_and_storing() {
     let service = Service::shared();
     for path in ["/", "/health", "/nope", "/api/v1/tasks", "/openapi.json"] {
-        let answer = service.get(path);
-        assert_eq!(answer.header("x-content-type-options"), Some("nosniff"), "{path}");
-        assert_eq!(answer.header("cache-control"), Some("no-store"), "{path}");
+        let response = service.get(path);
+        assert_eq!(response.header("x-content-type-options"), Some("nosniff"), "{path}");
+        assert_eq!(response.header("cache-control"), Some("no-store"), "{path}");
     }
 }
 

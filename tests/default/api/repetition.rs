@@ -9,7 +9,8 @@ use std::collections::BTreeSet;
 #[test]
 fn the_same_key_with_the_same_body_gives_the_first_answer_again() {
     let service = Service::shared();
-    let (key, body) = ([("idempotency-key", "first answer again")], tree(&new_leaf()));
+    let key = [("idempotency-key", "first answer again")];
+    let body = tree(&new_leaf());
     let first = service.submit(&key, &body);
     assert_eq!(first.status, 202, "{}", first.text);
     service.completed(first.json()["task_id"].as_str().unwrap());
@@ -39,9 +40,9 @@ fn the_same_key_with_another_body_is_422_and_stores_nothing() {
 fn a_key_that_is_none_is_refused_by_name() {
     let service = Service::shared();
     for wrong in [" ", &"k".repeat(129), "k\u{e9}"] {
-        let answer = service.submit(&[("idempotency-key", wrong)], &tree(&new_leaf()));
+        let response = service.submit(&[("idempotency-key", wrong)], &tree(&new_leaf()));
         assert_eq!(
-            (answer.status, &answer.problem()["field"]),
+            (response.status, &response.problem()["field"]),
             (400, &json!("Idempotency-Key")),
             "{wrong:?}"
         );
@@ -55,15 +56,15 @@ fn of_tree(leaf_index: usize) -> serde_json::Value {
 }
 
 /// An answer without the parts that differ between any two requests.
-fn told(answer: &Response) -> (u16, serde_json::Value, Vec<String>) {
-    let mut body = answer.json();
+fn told(response: &Response) -> (u16, serde_json::Value, Vec<String>) {
+    let mut body = response.json();
     for of_the_request in ["request_id", "task_id"] {
         body.as_object_mut().unwrap().remove(of_the_request);
     }
     let of_the_request = ["x-request-id", "x-commit-index", "location", "date"];
     let headers =
-        answer.headers.iter().filter(|(name, _)| !of_the_request.contains(&name.as_str()));
-    (answer.status, body, headers.map(|(name, value)| format!("{name}: {value:?}")).collect())
+        response.headers.iter().filter(|(name, _)| !of_the_request.contains(&name.as_str()));
+    (response.status, body, headers.map(|(name, value)| format!("{name}: {value:?}")).collect())
 }
 
 #[test]
@@ -72,10 +73,10 @@ fn asking_for_every_leaf_does_not_tell_which_one_another_client_proved() {
     let victim = service.submit(&[], &of_tree(11));
     let mut ids = BTreeSet::from([victim.json()["task_id"].to_string()]);
     for guess in 0..16 {
-        let answer = service.submit(&[], &of_tree(guess));
-        assert_eq!(told(&answer), told(&victim), "leaf {guess}");
+        let response = service.submit(&[], &of_tree(guess));
+        assert_eq!(told(&response), told(&victim), "leaf {guess}");
         assert!(
-            ids.insert(answer.json()["task_id"].to_string()),
+            ids.insert(response.json()["task_id"].to_string()),
             "leaf {guess} is answered with an earlier task"
         );
     }

@@ -98,9 +98,9 @@ impl Service {
 
     /// Submits a tree with this leaf and returns the task's id.
     pub(crate) fn take(&self, leaf: &str) -> String {
-        let answer = self.submit(&[], &tree(leaf));
-        assert_eq!(answer.status, 202, "{}", answer.text);
-        answer.json()["task_id"].as_str().unwrap().to_owned()
+        let response = self.submit(&[], &tree(leaf));
+        assert_eq!(response.status, 202, "{}", response.text);
+        response.json()["task_id"].as_str().unwrap().to_owned()
     }
 
     /// Waits until the task is completed.

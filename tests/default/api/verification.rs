@@ -32,8 +32,8 @@ fn verify_bytes(bytes: &[u8]) -> Response {
     verify(&request)
 }
 
-fn is_refused(answer: &Response, code: &str) -> bool {
-    answer.status == 400 && answer.problem()["code"] == code
+fn is_refused(response: &Response, code: &str) -> bool {
+    response.status == 400 && response.problem()["code"] == code
 }
 
 #[test]
@@ -45,12 +45,12 @@ fn a_true_proof_is_valid_by_name_and_digest_with_inputs_as_object_and_array() {
     {
         for inputs in [json!({"merkle_root": root}), json!([root])] {
             (request["circuit"], request["public_inputs"]) = (circuit.clone(), inputs);
-            let answer = verify(&request);
+            let response = verify(&request);
             assert_eq!(
-                (answer.status, &answer.json()["valid"]),
+                (response.status, &response.json()["valid"]),
                 (200, &json!(true)),
                 "{}",
-                answer.text
+                response.text
             );
         }
     }
@@ -63,13 +63,13 @@ fn a_proof_with_one_flipped_bit_is_never_valid_and_never_a_crash() {
     for byte in 0..proof.len() {
         let mut flipped = proof.clone();
         flipped[byte] ^= 1 << (byte % 8);
-        let answer = verify_bytes(&flipped);
-        let is_false = answer.status == 200 && answer.json()["valid"] == false;
+        let response = verify_bytes(&flipped);
+        let is_false = response.status == 200 && response.json()["valid"] == false;
         assert!(
-            is_false || is_refused(&answer, "invalid_proof"),
+            is_false || is_refused(&response, "invalid_proof"),
             "byte {byte}: {} {}",
-            answer.status,
-            answer.text
+            response.status,
+            response.text
         );
     }
 }
@@ -118,8 +118,12 @@ fn an_input_at_or_above_the_modulus_is_400_and_another_root_is_false() {
         verify(&request)
     };
     for root in [MODULUS, &format!("1{}", "0".repeat(77))] {
-        let answer = with_root(root);
-        assert!(answer.status == 400 && answer.text.contains("merkle_root"), "{}", answer.text);
+        let response = with_root(root);
+        assert!(
+            response.status == 400 && response.text.contains("merkle_root"),
+            "{}",
+            response.text
+        );
     }
     for respelled in ["0x1", "01"].map(with_root) {
         assert!(respelled.status == 400 && respelled.text.contains("without leading zeros"));
@@ -135,11 +139,13 @@ fn an_invalid_proof_comes_with_the_reason() {
     let reason = |changes: Value| {
         let mut request = request();
         request.as_object_mut().unwrap().extend(changes.as_object().unwrap().clone());
-        let answer = verify(&request).json();
-        assert_eq!(answer["valid"], answer.get("reason").is_none(), "{answer}");
-        answer["reason"].as_str().unwrap_or_default().to_owned()
+        let response = verify(&request).json();
+        assert_eq!(response["valid"], response.get("reason").is_none(), "{response}");
+        response["reason"].as_str().unwrap_or_default().to_owned()
     };
-    let (id, key, root) = (&task["task_id"], &task["verifying_key"], &task["merkle_root"]);
+    let id = &task["task_id"];
+    let key = &task["verifying_key"];
+    let root = &task["merkle_root"];
     assert_eq!(reason(json!({"task_id": id, "verifying_key": key})), "");
 
     let other_root = json!({"merkle_root": "1"});
@@ -165,15 +171,15 @@ fn one_input_too_many_or_too_few_is_400() {
         assert!(is_refused(&verify(&request), "invalid_proof"));
     }
     request["public_inputs"] = json!({"merkle_root": root, "nullifier": root});
-    let answer = verify(&request);
+    let response = verify(&request);
     assert_eq!(
-        (answer.status, &answer.problem()["field"]),
+        (response.status, &response.problem()["field"]),
         (400, &json!("public_inputs.nullifier"))
     );
     request["public_inputs"] = json!({});
-    let answer = verify(&request);
+    let response = verify(&request);
     assert_eq!(
-        (answer.status, &answer.problem()["field"]),
+        (response.status, &response.problem()["field"]),
         (400, &json!("public_inputs.merkle_root"))
     );
 }
@@ -191,12 +197,12 @@ fn what_is_no_proof_is_named() {
     ] {
         let mut request = request();
         request[name] = value;
-        let answer = verify(&request);
+        let response = verify(&request);
         assert_eq!(
-            (answer.status, &answer.problem()["field"]),
+            (response.status, &response.problem()["field"]),
             (400, &json!(name)),
             "{}",
-            answer.text
+            response.text
         );
     }
 }
@@ -208,8 +214,8 @@ fn an_unknown_circuit_is_404_and_one_without_a_key_409() {
         [("sudoku", 404, "unknown_circuit"), ("merkle-poseidon-32", 409, "no_key_yet")]
     {
         request["circuit"] = json!(circuit);
-        let answer = verify(&request);
-        assert_eq!((answer.status, &answer.problem()["code"]), (status, &json!(code)));
+        let response = verify(&request);
+        assert_eq!((response.status, &response.problem()["code"]), (status, &json!(code)));
     }
 }
 
@@ -219,9 +225,9 @@ fn a_merkle_submission_waits_for_a_proof_in_the_form_of_snarkjs() {
     // This makes the key, which may take longer than a request can wait.
     service.a_completed_task();
     let body = crate::api::service::tree(&crate::api::service::new_leaf()).to_string();
-    let answer = service.post("/api/v1/tasks/merkle?wait=1m", &[], &body);
-    let task = answer.json();
-    assert_eq!((answer.status, &task["status"]), (200, &json!("completed")), "{task}");
+    let response = service.post("/api/v1/tasks/merkle?wait=1m", &[], &body);
+    let task = response.json();
+    assert_eq!((response.status, &task["status"]), (200, &json!("completed")), "{task}");
     let mut request = task["snarkjs"].clone();
     request["circuit"] = task["circuit"].clone();
     let verdict = verify(&request).json();

@@ -83,9 +83,10 @@ pub(crate) fn config(endpoint: &str) -> Result<BucketConfig, String> {
         ("coordinator.id", "one"),
         ("raft.advertise_address", "127.0.0.1:7000"),
     ];
-    let flags = flags.map(|(key, it)| FlagOverride { key, value: it.to_owned(), flag: "--test" });
+    let flags =
+        flags.map(|(key, text)| FlagOverride { key, value: text.to_owned(), flag: "--test" });
     let loaded = load(&LoadRequest { flags: flags.into(), ..LoadRequest::new(Role::Coordinator) });
-    loaded.map(|it| it.config.bucket).map_err(|errors| errors.to_string())
+    loaded.map(|loaded| loaded.config.bucket).map_err(|errors| errors.to_string())
 }
 
 fn converse(mut client: &TcpStream, state: &Mutex<State>) -> Option<()> {
@@ -96,10 +97,12 @@ fn converse(mut client: &TcpStream, state: &Mutex<State>) -> Option<()> {
             client.write_all(b"HTTP/1.1 200 OK\r\n\r\n").ok()?;
             continue;
         }
-        let (step, mut state) = (step_of(&request), state.lock().unwrap());
+        let step = step_of(&request);
+        let mut state = state.lock().unwrap();
         state.seen.push((step, format!("{}{}", request.header("host")?, request.target)));
-        let place = state.faults.iter().position(|(hit, _)| *hit == step);
-        let (status, headers, body) = match place.map(|place| state.faults.remove(place).1) {
+        let position = state.faults.iter().position(|(hit, _)| *hit == step);
+        let (status, headers, body) = match position.map(|position| state.faults.remove(position).1)
+        {
             None => state.serve(step, request),
             Some(Fault::Refusal(status, code)) => refusal(status, code),
             Some(Fault::Stall) => continue,

@@ -20,7 +20,8 @@ fn bucket_with(faults: &[(Step, Fault)]) -> (Mock, Prefix) {
 
 /// Uploads so many bytes, and checks that a success has stored them.
 fn upload(mock: &Mock, prefix: &Prefix, bytes: usize) -> Result<Digest, BucketError> {
-    let (folder, content) = (tempfile::tempdir().unwrap(), vec![7; bytes]);
+    let folder = tempfile::tempdir().unwrap();
+    let content = vec![7; bytes];
     let mut draft = Store::at(folder.path()).begin(0).unwrap();
     draft.append(&content).unwrap();
     let blob = Arc::new(draft.finish().unwrap());

@@ -24,7 +24,8 @@ fn doctor_at(mock: &Mock, endpoint: &str) -> String {
 
 #[test]
 fn a_token_service_is_checked_with_the_buckets_ca_and_then_with_the_public_ones() {
-    let (mock, token) = (Mock::start(&[]), tempfile::NamedTempFile::new().unwrap());
+    let mock = Mock::start(&[]);
+    let token = tempfile::NamedTempFile::new().unwrap();
     let issued = "<R><AssumeRoleWithWebIdentityResult><Credentials><AccessKeyId>id</AccessKeyId>\
         <SecretAccessKey>secret</SecretAccessKey><SessionToken>token</SessionToken>\
         <Expiration>2999-01-01T00:00:00Z</Expiration></Credentials>\

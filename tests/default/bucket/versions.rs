@@ -2,12 +2,13 @@
 //! deletes them on a real server.
 
 use crate::bucket::mock::Mock;
-use zkpnet_test_support::lab::{Entrance, Lab};
+use zkpnet_test_support::lab::{JoinMode, Lab};
 use zkpnet_test_support::poll_until;
 
 #[test]
 fn a_bucket_with_versioning_is_reported_if_it_hides_its_versions() {
-    let (lab, mock) = (Lab::new(), Mock::start(&[]));
+    let lab = Lab::new();
+    let mock = Mock::start(&[]);
     let mut state = mock.state.lock().unwrap();
     (state.version, state.hides_versions) = (Some("3HL4kq"), true);
     drop(state);
@@ -19,11 +20,11 @@ fn a_bucket_with_versioning_is_reported_if_it_hides_its_versions() {
         ("ZKPNET_BUCKET__DELETE_AFTER", "1s"),
     ];
     let settings = settings.map(|(name, value)| (name, value.to_owned()));
-    let places = lab.places(1, "one");
-    let _node = lab.coordinator_with(&places[0], &Entrance::Founds(&places), &settings);
+    let hosts = lab.hosts(1, "one");
+    let _node = lab.coordinator_with(&hosts[0], &JoinMode::Founds(&hosts), &settings);
     let until_reported = |is_wanted: bool| {
         poll_until("the finding to change", || {
-            let health = places[0].client().get("/health").ok()?.text;
+            let health = hosts[0].client().get("/health").ok()?.text;
             (health.contains("inputs_unerased") == is_wanted).then_some(health)
         })
     };

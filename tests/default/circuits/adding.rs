@@ -48,7 +48,8 @@ fn repeated_requests_show_the_progress_of_one_check_and_get_its_refusal() {
     std::fs::write(&wasm, ENDLESS).unwrap();
     let output =
         add_files(client, "slow", &[wasm, age_check("bn128", "circuit.zkey")]).bounded_output();
-    let (said, reason) = (said_with(1, &output.unwrap()), "it ran for more than 10s");
+    let said = said_with(1, &output.unwrap());
+    let reason = "it ran for more than 10s";
     assert!(said.contains("note: the service checks the files") && said.contains(reason), "{said}");
     let again = client.post("/api/v1/circuits", &[], &body).unwrap();
     assert_eq!((again.status, &again.body["field"]), (400, &json!("wasm")));
@@ -67,8 +68,10 @@ fn every_kind_of_result_waits_for_a_client_that_comes_back() {
             ["circuit.r1cs", "circuit.zkey"].map(|file| upload_fixture(client, curve, file));
         json!({"name": "age", "r1cs": r1cs, "zkey": zkey})
     };
-    let (first, other) = (files("bn128"), files("bls12381"));
-    let (add, added) = ("/api/v1/circuits", "added a circuit or its key");
+    let first = files("bn128");
+    let other = files("bls12381");
+    let add = "/api/v1/circuits";
+    let added = "added a circuit or its key";
     assert_eq!(leave_and_return(&node, add, &first, added).status, 201);
     assert_eq!(leave_and_return(&node, add, &other, NOT_ADDED).status, 409);
     // Neither result outlives its cause.
@@ -99,17 +102,17 @@ fn every_kind_of_result_waits_for_a_client_that_comes_back() {
 #[ignore = "is slow"]
 fn a_gateway_passes_the_progress_on_and_an_addition_ends_with_the_leadership() {
     let lab = Lab::new();
-    let places = lab.places(3, "coordinator");
-    let (coordinators, _gateway, client) = cluster(&lab, &places);
+    let hosts = lab.hosts(3, "coordinator");
+    let (coordinators, _gateway, client) = cluster(&lab, &hosts);
     let wasm = lab.path("endless.wasm");
     std::fs::write(&wasm, ENDLESS).unwrap();
     let mut add = add_files(&client, "slow", &[wasm, age_check("bn128", "circuit.zkey")]);
     let log = lab.path("add.log");
     let mut adding = Process::start(add.arg("--token-file").arg(lab.path("token")), &log);
     let said = |number: usize| coordinators[number].as_ref().unwrap().said();
-    let leader = poll_until("a check", || (0..3).find(|it| said(*it).contains(CHECK_BEGINS)));
+    let leader = poll_until("a check", || (0..3).find(|index| said(*index).contains(CHECK_BEGINS)));
     poll_until("the progress", || adding.said().contains("service checks the files").then_some(()));
-    said_with(0, &lab.operate(&places[leader], &["transfer-leader"]));
+    said_with(0, &lab.operate(&hosts[leader], &["transfer-leader"]));
     let end = poll_until("the addition to end", || {
         said(leader).lines().find(|line| line.contains(NOT_ADDED)).map(str::to_owned)
     });
@@ -125,7 +128,8 @@ fn twenty_small_circuits_stay_loaded_and_each_is_loaded_once() {
     let folder = tempfile::tempdir().unwrap();
     let node = DevNode::start(folder.path(), &[]);
     let client = &node.client;
-    let [wasm, zkey] = ["own.wasm", "circuit.zkey"].map(|it| upload_fixture(client, "bn128", it));
+    let [wasm, zkey] =
+        ["own.wasm", "circuit.zkey"].map(|name| upload_fixture(client, "bn128", name));
     // These inputs fail in the generator, so they need the loaded circuit and leave no task.
     let inputs = json!({"inputs": read_json(&age_check("bn128", "bad_input.json"))});
     let submit = |number: usize| {

@@ -66,7 +66,8 @@ fn a_key_with_any_of_the_other_files_is_a_whole_circuit_on_both_curves() {
             ("wasm-r1cs", vec!["own.wasm", "circuit.r1cs"]),
         ];
         for (name, others) in others {
-            let (name, has) = (format!("{name}-{curve}"), |file| others.contains(&file));
+            let name = format!("{name}-{curve}");
+            let has = |file| others.contains(&file);
             let files: Vec<_> = others.iter().copied().chain(["circuit.zkey"]).map(file).collect();
             let added = succeeded(&mut add_files(client, &name, &files));
             assert!(
@@ -105,14 +106,16 @@ fn a_key_with_any_of_the_other_files_is_a_whole_circuit_on_both_curves() {
 
 #[test]
 fn files_that_cannot_work_are_refused_by_name() {
-    let (folder, files) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let folder = tempfile::tempdir().unwrap();
+    let files = tempfile::tempdir().unwrap();
     let node = DevNode::start(folder.path(), &[]);
     let client = &node.client;
     let write = |name: &str, content: &[u8]| {
         std::fs::write(files.path().join(name), content).unwrap();
         files.path().join(name)
     };
-    let (zkey, wasm) = (age_check("bn128", "circuit.zkey"), age_check("bn128", "own.wasm"));
+    let zkey = age_check("bn128", "circuit.zkey");
+    let wasm = age_check("bn128", "own.wasm");
     let pointer = b"version https://git-lfs.github.com/spec/v1\noid sha256:00\nsize 12\n";
     // One section, with the number of the protocol.
     let numbers = [1_u32, 1, 1, 4, 0, 2].map(u32::to_le_bytes).concat();
@@ -163,7 +166,8 @@ fn a_key_with_a_public_secret_works_only_on_request_and_as_a_dev_key() {
         let added = succeeded(add_files(client, curve, &files).arg("--allow-test-key"));
         assert!(added.contains("key origin dev") && added.contains("forge"), "{added}");
         let proved = task(&prove(client, curve, &age_check(curve, "input.json")));
-        let (proof, public_inputs) = (&proved["proof"], &proved["snarkjs"]["publicSignals"]);
+        let proof = &proved["proof"];
+        let public_inputs = &proved["snarkjs"]["publicSignals"];
         let body = json!({"circuit": curve, "proof": proof, "public_inputs": public_inputs});
         let verdict = client.post("/api/v1/proofs/verify", &[], &body).unwrap().body;
         assert_eq!(verdict["valid"], true, "{verdict}");
@@ -173,7 +177,8 @@ fn a_key_with_a_public_secret_works_only_on_request_and_as_a_dev_key() {
 #[test]
 fn a_ceremony_needs_powers_of_its_own_curve() {
     let file = |name: &str| fixture("ceremony").join(name);
-    let (r1cs, zkey) = (file("bn128.r1cs"), file("bn128.zkey"));
+    let r1cs = file("bn128.r1cs");
+    let zkey = file("bn128.zkey");
     let folder = tempfile::tempdir().unwrap();
     let node = DevNode::start(folder.path(), &[]);
     // The command would not upload these powers.
@@ -193,8 +198,8 @@ fn a_ceremony_needs_powers_of_its_own_curve() {
 #[ignore = "is slow"]
 fn the_generator_alone_tells_which_public_inputs_bind_the_proof_of_a_large_circuit() {
     let lab = Lab::new();
-    let places = lab.places(1, "coordinator");
-    let (_coordinators, _gateway, client) = cluster(&lab, &places);
+    let hosts = lab.hosts(1, "coordinator");
+    let (_coordinators, _gateway, client) = cluster(&lab, &hosts);
     let mut r1cs = R1cs::read(File::open(age_check("bn128", "circuit.r1cs")).unwrap()).unwrap();
     for _ in 0..1 << 17 {
         r1cs.matrices.iter_mut().for_each(|matrix| matrix.push([]));

@@ -65,7 +65,8 @@ fn ends(code: i32, line: &str) -> String {
 fn a_setup_refuses_parts_for_bn254_on_bls12_381_and_warns_once_on_bn254() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("first.zkey");
-    let (key, wrong) = (word(&path), write_circuit(folder.path(), Curve::Bls12_381, BABY_JUBJUB));
+    let key = word(&path);
+    let wrong = write_circuit(folder.path(), Curve::Bls12_381, BABY_JUBJUB);
     let files = format!("{wrong} bls12381.ptau {key}");
     for command in ["groth16 setup", "zkey new", "g16s --allow-test-key"] {
         let said = ends(1, &format!("{command} {files}"));
@@ -114,7 +115,8 @@ fn a_setup_as_a_function_throws_for_wrong_parts_and_logs_its_warnings() {
 
 #[test]
 fn the_service_refuses_wrong_parts_unless_the_owner_insists_or_they_are_in_service() {
-    let (data, folder) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let data = tempfile::tempdir().unwrap();
+    let folder = tempfile::tempdir().unwrap();
     let node = DevNode::start(data.path(), &[]);
     let client = &node.client;
     let wrong = write_circuit(folder.path(), Curve::Bls12_381, BABY_JUBJUB);

@@ -21,7 +21,8 @@ fn compile(source: &Path, options: &[&str], to: &Path) -> PathBuf {
 #[test]
 #[ignore = "needs circom"]
 fn every_case_has_its_right_result_with_circom() {
-    let (folder, built) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let folder = tempfile::tempdir().unwrap();
+    let built = tempfile::tempdir().unwrap();
     let node = DevNode::start(folder.path(), &[]);
     let client = &node.client;
     let files = |case: &str| {
@@ -53,7 +54,8 @@ fn every_case_has_its_right_result_with_circom() {
     }
     for case in ["stale-sym-order", "stale-sym-name"] {
         let [wasm, folder] = files(case);
-        let (sym, zkey) = (folder.join("circuit.sym"), folder.join("circuit.zkey"));
+        let sym = folder.join("circuit.sym");
+        let zkey = folder.join("circuit.zkey");
         for files in [&[wasm.clone(), folder][..], &[wasm, sym, zkey]] {
             let said = refusal(client, files);
             assert!(said.contains("sym: "), "{said}");
@@ -68,12 +70,13 @@ fn every_case_has_its_right_result_with_circom() {
 #[test]
 #[ignore = "needs circom"]
 fn a_value_never_appears_under_a_wrong_name_with_circom() {
-    let (folder, built) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let folder = tempfile::tempdir().unwrap();
+    let built = tempfile::tempdir().unwrap();
     let node = DevNode::start(folder.path(), &[]);
     let client = &node.client;
     let version = |name: &str| {
-        let (source, to) =
-            (fixture(&format!("typed/names/{name}.circom")), built.path().join(name));
+        let source = fixture(&format!("typed/names/{name}.circom"));
+        let to = built.path().join(name);
         compile(&source, &["--r1cs", "--sym"], &to);
         to
     };
@@ -89,7 +92,8 @@ fn a_value_never_appears_under_a_wrong_name_with_circom() {
     let later = task(&prove(client, "lim", &fixture("typed/names/input.json")));
     assert_eq!(client.get(&path).unwrap().body["public_inputs"], expected);
     assert_eq!(later["public_inputs"], expected);
-    let (key, proof) = (&proved["verifying_key"], &proved["proof"]);
+    let key = &proved["verifying_key"];
+    let proof = &proved["proof"];
     let body = json!({"circuit": key, "proof": proof, "public_inputs": proved["snarkjs"]["publicSignals"]});
     assert_eq!(client.post("/api/v1/proofs/verify", &[], &body).unwrap().body["valid"], true);
     assert!(refusal(client, &[third, first.join("v1.sym")]).contains("sym: "));
@@ -143,7 +147,8 @@ fn witness(folder: &Path, values: impl IntoIterator<Item = u64>) -> PathBuf {
 #[test]
 #[ignore = "is slow"]
 fn cases_are_proved_from_finished_witnesses() {
-    let (folder, files) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let folder = tempfile::tempdir().unwrap();
+    let files = tempfile::tempdir().unwrap();
     let node = DevNode::start(folder.path(), &[]);
     let client = &node.client;
     let case = fixture("cases/circom-0-5");
@@ -152,7 +157,7 @@ fn cases_are_proved_from_finished_witnesses() {
     succeeded(&mut add_files(
         client,
         "old",
-        &["circuit.r1cs", "circuit.zkey"].map(|it| case.join(it)),
+        &["circuit.r1cs", "circuit.zkey"].map(|name| case.join(name)),
     ));
     proves(client, "old", &witness(files.path(), [1, 854, 22, 37]), &case);
 

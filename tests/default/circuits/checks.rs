@@ -8,7 +8,8 @@ use zkpnet_test_support::Response;
 
 /// Adds `age_check` as `age`, with this generator.
 pub(super) fn add_with(client: &Client, wasm: PathBuf) {
-    let files = ["circuit.zkey", "circuit.r1cs", "circuit.sym"].map(|it| age_check("bn128", it));
+    let files =
+        ["circuit.zkey", "circuit.r1cs", "circuit.sym"].map(|name| age_check("bn128", name));
     succeeded(&mut add_files(client, "age", &[&files[..], &[wasm]].concat()));
 }
 
@@ -34,7 +35,7 @@ fn submit(client: &Client, query: &str, inputs: &Value) -> Response {
 
 /// Submits a task, and returns it at once. On a busy machine, the leader may run out of time.
 pub(super) fn accepted(client: &Client, inputs: &Value) -> Value {
-    let response = || Some(submit(client, "", inputs)).filter(|it| it.status != 503);
+    let response = || Some(submit(client, "", inputs)).filter(|response| response.status != 503);
     let response = poll_until("a final response", response);
     assert_eq!(response.status, 202, "{}", response.text);
     client.get(response.header("location").unwrap()).unwrap().body
@@ -43,18 +44,20 @@ pub(super) fn accepted(client: &Client, inputs: &Value) -> Value {
 /// Our generator, which first counts down from 2^8 times the highest word of each input.
 pub(super) fn slowed() -> Vec<u8> {
     let own = std::fs::read(age_check("bn128", "own.wasm")).unwrap();
-    let (mut rest, mut sections) = (&own[8..], Vec::new());
+    let mut rest = &own[8..];
+    let mut sections = Vec::new();
     while let Some((&id, after)) = rest.split_first() {
         rest = after;
         let size = take_number(&mut rest);
         let mut content = rest.split_off(..size).unwrap();
         sections.extend((id != 0).then(|| (id, take_number(&mut content), content.to_vec())));
     }
-    let section = |id| sections.iter().find(|it| it.0 == id).cloned().unwrap();
+    let section = |id| sections.iter().find(|section| section.0 == id).cloned().unwrap();
     let exports = section(7).2;
     // An export is its name, its kind and its index, which takes one byte here.
-    let place = |name: &[u8]| zkpnet_test_support::places_of(name, &exports)[0] + name.len() + 1;
-    let (set_at, read_at) = (place(b"setInputSignal"), place(b"readSharedRWMemory"));
+    let host = |name: &[u8]| zkpnet_test_support::hosts_of(name, &exports)[0] + name.len() + 1;
+    let set_at = host(b"setInputSignal");
+    let read_at = host(b"readSharedRWMemory");
     let body = [
         // Two more locals. n = readSharedRWMemory(7) << 8
         &[1, 2, 0x7e, 0x41, 7, 0x10, exports[read_at], 0xad, 0x42, 8, 0x86, 0x21, 3][..],
@@ -67,7 +70,8 @@ pub(super) fn slowed() -> Vec<u8> {
         &[0x20, 0, 0x20, 1, 0x20, 2, 0x10, exports[set_at], 0x0b],
     ]
     .concat();
-    let (new_type, new_function) = (section(1).1, section(2).1 + section(3).1);
+    let new_type = section(1).1;
+    let new_function = section(2).1 + section(3).1;
     let mut module = own[..8].to_vec();
     for (id, count, mut content) in sections {
         let entry = match id {
@@ -125,7 +129,8 @@ fn the_owner_chooses_who_checks_inputs_and_each_task_says_so() {
 #[test]
 #[ignore = "is slow"]
 fn valid_inputs_with_a_slow_witness_are_proved_and_do_not_move_the_circuit() {
-    let (folder, data) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let folder = tempfile::tempdir().unwrap();
+    let data = tempfile::tempdir().unwrap();
     // The only attempt takes longer than its limit, and keeps the task because it advances.
     let limits = [
         ("ZKPNET_TASKS__MAX_ATTEMPTS", "1"),
@@ -133,7 +138,8 @@ fn valid_inputs_with_a_slow_witness_are_proved_and_do_not_move_the_circuit() {
         ("ZKPNET_TASKS__ATTEMPT_TIME_MAX", if cfg!(target_os = "linux") { "3s" } else { "10m" }),
     ];
     let node = DevNode::start(data.path(), &limits);
-    let (client, wasm) = (&node.client, folder.path().join("slow.wasm"));
+    let client = &node.client;
+    let wasm = folder.path().join("slow.wasm");
     std::fs::write(&wasm, slowed()).unwrap();
     add_with(client, wasm);
     let mut slow = inputs("input.json");
@@ -148,11 +154,13 @@ fn valid_inputs_with_a_slow_witness_are_proved_and_do_not_move_the_circuit() {
 #[ignore = "is slow"]
 fn a_circuit_whose_witnesses_are_all_slow_moves_to_the_workers_until_its_owner_objects() {
     let lab = Lab::new();
-    let places = lab.places(1, "coordinator");
-    let coordinator = lab.coordinator(&places[0], &Entrance::Founds(&places));
-    lab.ready(&places[0]);
-    let (client, token) = (&places[0].client(), lab.path("token"));
-    let files = ["circuit.zkey", "circuit.r1cs", "circuit.sym"].map(|it| age_check("bn128", it));
+    let hosts = lab.hosts(1, "coordinator");
+    let coordinator = lab.coordinator(&hosts[0], &JoinMode::Founds(&hosts));
+    lab.ready(&hosts[0]);
+    let client = &hosts[0].client();
+    let token = lab.path("token");
+    let files =
+        ["circuit.zkey", "circuit.r1cs", "circuit.sym"].map(|name| age_check("bn128", name));
     let files = [&files[..], &[fixtures().join("bad/endless_loop.wasm")]].concat();
     succeeded(add_files(client, "age", &files).arg("--token-file").arg(&token));
     // A busy machine may not give the leader five seconds of CPU time within one request.
@@ -165,8 +173,8 @@ fn a_circuit_whose_witnesses_are_all_slow_moves_to_the_workers_until_its_owner_o
 
     coordinator.kill();
     let settings = [("ZKPNET_HTTP__REQUEST_TIMEOUT", "5s".to_owned())];
-    let _coordinator = lab.coordinator_with(&places[0], &Entrance::Has, &settings);
-    lab.ready(&places[0]);
+    let _coordinator = lab.coordinator_with(&hosts[0], &JoinMode::Has, &settings);
+    lab.ready(&hosts[0]);
     let moved = circuit(client);
     assert!(moved["warnings"].to_string().contains("only workers compute them"), "{moved}");
     let arguments = ["circuit", "add", "--name", "age", "--check-inputs", "coordinator"];
@@ -180,11 +188,13 @@ fn a_circuit_whose_witnesses_are_all_slow_moves_to_the_workers_until_its_owner_o
 #[ignore = "is slow"]
 fn a_batch_whose_checks_take_too_long_is_accepted_or_refused_for_good_and_a_finding_says_why() {
     let lab = Lab::new();
-    let places = lab.places(1, "coordinator");
+    let hosts = lab.hosts(1, "coordinator");
     let settings = [("ZKPNET_HTTP__REQUEST_TIMEOUT", "5s".to_owned())];
-    let _coordinator = lab.coordinator_with(&places[0], &Entrance::Founds(&places), &settings);
-    lab.ready(&places[0]);
-    let (client, token, wasm) = (&places[0].client(), lab.path("token"), lab.path("slow.wasm"));
+    let _coordinator = lab.coordinator_with(&hosts[0], &JoinMode::Founds(&hosts), &settings);
+    lab.ready(&hosts[0]);
+    let client = &hosts[0].client();
+    let token = lab.path("token");
+    let wasm = lab.path("slow.wasm");
     std::fs::write(&wasm, slowed()).unwrap();
     let files = [age_check("bn128", "circuit.zkey"), wasm];
     succeeded(add_files(client, "age", &files).arg("--token-file").arg(&token));
@@ -195,7 +205,9 @@ fn a_batch_whose_checks_take_too_long_is_accepted_or_refused_for_good_and_a_find
     let batch = json!({"tasks": vec![json!({"circuit": "age", "inputs": slow}); 100]});
     let send = || {
         let response = || client.post("/api/v1/tasks/batch", &[], &batch).unwrap();
-        poll_until("a final response", || Some(response()).filter(|it| it.status != 503))
+        poll_until("a final response", || {
+            Some(response()).filter(|response| response.status != 503)
+        })
     };
 
     let taken = send();
@@ -203,7 +215,8 @@ fn a_batch_whose_checks_take_too_long_is_accepted_or_refused_for_good_and_a_find
     let last = format!("/api/v1/tasks/{}", taken.body["task_ids"][99].as_str().unwrap());
     assert_eq!(client.get(&last).unwrap().body["outputs_checked"], false);
     let findings = client.get("/health").unwrap().body["findings"].take();
-    let finding = findings.as_array().unwrap().iter().find(|it| it["code"] == "checks_slow");
+    let finding =
+        findings.as_array().unwrap().iter().find(|finding| finding["code"] == "checks_slow");
     assert!(finding.unwrap().to_string().contains("--check-inputs worker"), "{findings}");
 
     let arguments = ["circuit", "add", "--name", "age", "--check-inputs", "coordinator"];

@@ -13,10 +13,10 @@ fn key_of(client: &Client, name: &str) -> Value {
 #[test]
 fn a_cluster_makes_a_key_only_on_request() {
     let lab = Lab::new();
-    let places = lab.places(1, "coordinator");
-    let _coordinator = lab.coordinator(&places[0], &Entrance::Founds(&places));
-    lab.ready(&places[0]);
-    let client = &places[0].client();
+    let hosts = lab.hosts(1, "coordinator");
+    let _coordinator = lab.coordinator(&hosts[0], &JoinMode::Founds(&hosts));
+    lab.ready(&hosts[0]);
+    let client = &hosts[0].client();
     let add = format!("circuit add square.r1cs --token-file {}", word(&lab.path("token")));
     says(client, 1, &add, &["zkey: is missing", "--dev-key"]);
     assert_eq!(client.get("/api/v1/circuits/square").unwrap().status, 404);
@@ -31,12 +31,12 @@ fn a_cluster_makes_a_key_only_on_request() {
 #[test]
 fn a_cluster_makes_the_key_of_a_built_in_circuit_only_on_request() {
     let lab = Lab::new();
-    let places = lab.places(1, "coordinator");
-    let place = &places[0];
-    let client = &place.client();
-    let start = |entrance: &Entrance<'_>, settings: &[(&str, String)]| {
-        let process = lab.coordinator_with(place, entrance, settings);
-        lab.ready(place);
+    let hosts = lab.hosts(1, "coordinator");
+    let host = &hosts[0];
+    let client = &host.client();
+    let start = |join_mode: &JoinMode<'_>, settings: &[(&str, String)]| {
+        let process = lab.coordinator_with(host, join_mode, settings);
+        lab.ready(host);
         process
     };
     let unasked = [
@@ -49,7 +49,7 @@ fn a_cluster_makes_the_key_of_a_built_in_circuit_only_on_request() {
     let prove_range = || post("/api/v1/circuits/range/prove", json!({"inputs": inputs}));
     let tree = json!({"leaves": ["0x1", "0x2"], "leaf_index": 0});
 
-    let coordinator = start(&Entrance::Founds(&places), &unasked);
+    let coordinator = start(&JoinMode::Founds(&hosts), &unasked);
     for refused in [
         post("/api/v1/tasks/merkle", tree.clone()),
         post("/api/v1/tasks/batch", json!({"tasks": [tree]})),
@@ -62,14 +62,14 @@ fn a_cluster_makes_the_key_of_a_built_in_circuit_only_on_request() {
     assert_eq!(says(client, 0, "circuit list", &["no key yet"]).matches(" dev ").count(), 0);
     coordinator.stop();
 
-    let coordinator = start(&Entrance::Has, &[]);
+    let coordinator = start(&JoinMode::Has, &[]);
     let accepted = prove_range();
     assert_eq!(accepted.status, 202, "{accepted:?}");
     coordinator.stop();
 
     // The accepted task is proved, and its circuit keeps working.
-    let _coordinator = start(&Entrance::Has, &unasked);
-    let _worker = lab.worker(&places);
+    let _coordinator = start(&JoinMode::Has, &unasked);
+    let _worker = lab.worker(&hosts);
     proved(client, accepted.body["task_id"].as_str().unwrap());
     assert_eq!(prove_range().status, 202);
     assert_eq!(shown(client, "merkle-poseidon-4")["has_key"], false);

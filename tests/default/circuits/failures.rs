@@ -9,7 +9,7 @@ use std::io::BufWriter;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use zkpnet_circom::{Curve, Matrix, R1cs, Term, Witness};
-use zkpnet_test_support::lab::{Entrance, Lab, Place};
+use zkpnet_test_support::lab::{Host, JoinMode, Lab};
 use zkpnet_test_support::{Client, DevNode, Process, poll_until, succeeded, zkpnet};
 
 /// One more than coordinators check.
@@ -65,7 +65,7 @@ fn assert_no_pause(log: &str) {
 /// A coordinator with the circuit `good`, and its workers.
 struct TestCluster {
     lab: Lab,
-    places: Vec<Place>,
+    hosts: Vec<Host>,
     client: Client,
     coordinator: Process,
     workers: Vec<Process>,
@@ -74,18 +74,18 @@ struct TestCluster {
 impl TestCluster {
     fn start() -> Self {
         let lab = Lab::new();
-        let places = lab.places(1, "coordinator");
+        let hosts = lab.hosts(1, "coordinator");
         let settings = [
             // A worker that a busy machine delays must not be lost.
             ("ZKPNET_TASKS__LEASE_DURATION", "60s".to_owned()),
             ("ZKPNET_TASKS__MAX_ATTEMPTS", "1".to_owned()),
         ];
-        let coordinator = lab.coordinator_with(&places[0], &Entrance::Founds(&places), &settings);
-        lab.ready(&places[0]);
-        let client = places[0].client();
+        let coordinator = lab.coordinator_with(&hosts[0], &JoinMode::Founds(&hosts), &settings);
+        lab.ready(&hosts[0]);
+        let client = hosts[0].client();
         let mut add = add(&client, "good", "bn128", Some(&age_check("bn128", "circuit.zkey")));
         succeeded(add.arg("--token-file").arg(lab.path("token")));
-        Self { lab, places, client, coordinator, workers: Vec::new() }
+        Self { lab, hosts, client, coordinator, workers: Vec::new() }
     }
 
     fn leave_witnesses_to_workers(&self) {
@@ -97,7 +97,7 @@ impl TestCluster {
     fn add_worker(&mut self, program: Command) {
         let count = self.workers.len() + 1;
         let name = format!("worker-{count}");
-        self.workers.push(self.lab.worker_of(program, &name, &self.places, &[]).0);
+        self.workers.push(self.lab.worker_of(program, &name, &self.hosts, &[]).0);
         poll_until("the worker to register", || {
             let workers = self.client.get("/api/v1/workers").ok()?.body;
             (workers["workers"].as_array()?.len() == count).then_some(())
@@ -138,7 +138,7 @@ fn a_workers_own_limit_is_no_verdict_and_sends_the_task_to_another_worker() {
     let mut cluster = TestCluster::start();
     cluster.leave_witnesses_to_workers();
     let limit = [("ZKPNET_PROVER__GENERATOR_WIRES_MAX", "100".to_owned())];
-    cluster.workers.push(cluster.lab.worker_with("a-limited", &cluster.places, &limit).0);
+    cluster.workers.push(cluster.lab.worker_with("a-limited", &cluster.hosts, &limit).0);
     let inputs = age_check("bn128", "input.json");
     let alone = submit(&cluster.client, "good", &inputs);
     failed(&cluster.client, &alone, "attempts_exhausted", "has 408 wires, and 100 are allowed");
@@ -164,7 +164,9 @@ fn submit_with_stale_key(client: &Client, folder: &Path, token: Option<&Path>) -
         add.arg("--token-file").arg(token);
     }
     succeeded(&mut add);
-    let (price, count, fee) = ([120, 75], [3, 8], 15);
+    let price = [120, 75];
+    let count = [3, 8];
+    let fee = 15;
     let first = price[0] * count[0];
     let total = first + price[1] * count[1] + fee;
     let witness = folder.join("stale.wtns");
@@ -193,7 +195,8 @@ fn a_stale_key_pauses_neither_one_worker_nor_two() {
     let mut cluster = TestCluster::start();
     for workers in 1..=2 {
         cluster.add_worker(zkpnet());
-        let (folder, token) = (cluster.lab.path(""), cluster.lab.path("token"));
+        let folder = cluster.lab.path("");
+        let token = cluster.lab.path("token");
         stale_key_is_named(&cluster.client, &folder, Some(&token), workers);
         assert_eq!(cluster.proves_a_good_task()["status"], "completed");
     }
@@ -206,7 +209,8 @@ fn an_older_worker_takes_part_in_a_verdict_with_release() {
     let mut cluster = TestCluster::start();
     cluster.add_worker(Command::new(std::env::var_os("ZKPNET_RELEASED").unwrap()));
     cluster.add_worker(zkpnet());
-    let (folder, token) = (cluster.lab.path(""), cluster.lab.path("token"));
+    let folder = cluster.lab.path("");
+    let token = cluster.lab.path("token");
     for task in submit_with_stale_key(&cluster.client, &folder, Some(&token)) {
         assert_eq!(failed(&cluster.client, &task, "circuit_unusable", "key").len(), 2);
     }
@@ -248,7 +252,7 @@ fn a_lost_input_is_the_clusters_fault_and_a_damaged_copy_is_fetched_again() {
     let mut cluster = TestCluster::start();
     // With the leader's witness, a worker would not need the input.
     cluster.leave_witnesses_to_workers();
-    let of_circuit = stored_files(&cluster.places[0].data);
+    let of_circuit = stored_files(&cluster.hosts[0].data);
     let inputs = fs::read_to_string(age_check("bn128", "input.json")).unwrap();
     // This is too long for the log, so it is stored in a file.
     let body = format!("{{\"inputs\":{}}}", inputs.replace(',', &(" ".repeat(100_000) + ",")));
@@ -258,7 +262,7 @@ fn a_lost_input_is_the_clusters_fault_and_a_damaged_copy_is_fetched_again() {
         response.unwrap().body["task_id"].as_str().unwrap().to_owned()
     };
     let tasks: Vec<String> = (0..4).map(submit).collect();
-    for input in stored_files(&cluster.places[0].data).difference(&of_circuit) {
+    for input in stored_files(&cluster.hosts[0].data).difference(&of_circuit) {
         fs::remove_file(input).unwrap();
     }
     // The worker finds these copies in its folder, and each has a changed byte.
@@ -270,7 +274,7 @@ fn a_lost_input_is_the_clusters_fault_and_a_damaged_copy_is_fetched_again() {
         fs::write(data.join("circuit-cache").join(file.file_name().unwrap()), content).unwrap();
     }
     let settings = [("ZKPNET_STORAGE__DATA_DIR", data.display().to_string())];
-    cluster.workers.push(cluster.lab.worker_with("worker-1", &cluster.places, &settings).0);
+    cluster.workers.push(cluster.lab.worker_with("worker-1", &cluster.hosts, &settings).0);
     for task in tasks {
         failed(&cluster.client, &task, "file_unavailable", "input cannot be fetched");
     }

@@ -54,10 +54,10 @@ impl Tenant {
 
 /// A coordinator without workers, and its busy and its quiet tenant.
 fn two_tenants(lab: &Lab) -> (Process, [Tenant; 2]) {
-    let places = lab.places(1, "coordinator");
-    let coordinator = lab.coordinator(&places[0], &Entrance::Founds(&places));
-    lab.ready(&places[0]);
-    let with = |key: &str| Tenant { client: places[0].client(), bearer: format!("Bearer {key}") };
+    let hosts = lab.hosts(1, "coordinator");
+    let coordinator = lab.coordinator(&hosts[0], &JoinMode::Founds(&hosts));
+    lab.ready(&hosts[0]);
+    let with = |key: &str| Tenant { client: hosts[0].client(), bearer: format!("Bearer {key}") };
     let operator = with(std::fs::read_to_string(lab.path("token")).unwrap().trim());
     let tenants = ["busy", "quiet"].map(|name| {
         operator.create("/api/v1/tenants", &json!({"name": name}));
@@ -79,7 +79,9 @@ fn a_generator_that_never_returns_fills_only_the_queue_of_its_own_tenant() {
     let [small, large] = [inputs, padded].map(|inputs| format!("{{\"inputs\":{inputs}}}"));
     let (sender, responses) = std::sync::mpsc::channel();
     for _ in 0..80 {
-        let (busy, body, sender) = (busy.clone(), small.clone(), sender.clone());
+        let busy = busy.clone();
+        let body = small.clone();
+        let sender = sender.clone();
         // These threads end with the coordinator.
         std::thread::spawn(move || drop(sender.send(busy.send("POST", PROVE, body.as_bytes()))));
     }
@@ -98,7 +100,8 @@ fn a_generator_that_never_returns_fills_only_the_queue_of_its_own_tenant() {
 fn the_bodies_of_one_tenant_leave_memory_for_those_of_another() {
     let lab = Lab::new();
     let (_coordinator, [busy, quiet]) = two_tenants(&lab);
-    let (body, mut unfinished) = (vec![b'x'; 10 << 20], Vec::new());
+    let body = vec![b'x'; 10 << 20];
+    let mut unfinished = Vec::new();
     poll_until("the busy tenant to have its share", || {
         let mut stream = TcpStream::connect(busy.client.address()).unwrap();
         let head = format!(
@@ -122,7 +125,8 @@ fn a_key_is_made_for_a_tenant_before_all_keys_that_another_one_has_asked_for() {
     let lab = Lab::new();
     let (_coordinator, [busy, quiet]) = two_tenants(&lab);
     let [slow, _] = circuit_with_slow_key(&lab);
-    let (slow, small) = (busy.upload(&slow), quiet.upload(&age_check("bn128", "circuit.r1cs")));
+    let slow = busy.upload(&slow);
+    let small = quiet.upload(&age_check("bn128", "circuit.r1cs"));
     for name in ["a", "b", "c", "d"] {
         busy.create("/api/v1/circuits", &json!({"name": name, "r1cs": slow, "dev_key": true}));
     }

@@ -14,8 +14,9 @@ fn a_replacement_names_what_it_drops_and_succeeds() {
     let replace = |name: &str, files: &str, dropped: &[&str]| {
         let files = files.replace("AGE", "../circom/bn128/age_check");
         let said = says(client, 0, &format!("circuit add --replace --name {name} {files}"), &[]);
-        let losses =
-            said.lines().filter_map(|it| it.split_once("has dropped the ")?.1.split(':').next());
+        let losses = said
+            .lines()
+            .filter_map(|line| line.split_once("has dropped the ")?.1.split(':').next());
         assert_eq!(losses.collect::<Vec<_>>(), dropped, "{said}");
         said
     };
@@ -44,11 +45,11 @@ fn a_file_without_its_extension_is_known_by_its_first_bytes() {
         copy
     };
     let age = ["circuit.zkey", "circuit.sym", "own.wasm", "circuit.r1cs"];
-    succeeded(&mut add_files(client, "age", &age.map(|it| renamed(age_check("bn128", it)))));
+    succeeded(&mut add_files(client, "age", &age.map(|name| renamed(age_check("bn128", name)))));
     let shown = client.get("/api/v1/circuits/age").unwrap().body;
     assert_eq!(shown["files"], json!(["r1cs", "wasm", "sym", "zkey"]));
-    let square =
-        ["square.ptau", "honest.zkey", "square.r1cs"].map(|it| renamed(fixture("trust").join(it)));
+    let square = ["square.ptau", "honest.zkey", "square.r1cs"]
+        .map(|name| renamed(fixture("trust").join(name)));
     assert!(succeeded(&mut add_files(client, "square", &square)).contains("key origin ceremony"));
 
     for (content, kind) in [("{}", "extra is JSON"), ("\u{1}\u{2}", "extra is of an unknown kind")]

@@ -108,14 +108,14 @@ fn a_graph_too_large_for_the_leader_is_checked_without_loading_it() {
 }
 
 #[test]
-#[ignore = "needs the files of the crate rln, which scripts/parts.sh downloads"]
+#[ignore = "needs the files of the crate rln, which scripts/install-tools.sh downloads"]
 fn zerokits_key_and_graph_prove_in_a_cluster_for_the_verifier_of_arkworks() {
     type Bn254 = ark_bn254::Bn254;
     let published = Path::new(&std::env::var_os("CIRCOM_MODULES").unwrap()).join("rln");
     let lab = Lab::new();
-    let places = lab.places(3, "coordinator");
-    let (_coordinators, _gateway, client) = cluster(&lab, &places);
-    let _worker = lab.worker(&places);
+    let hosts = lab.hosts(3, "coordinator");
+    let (_coordinators, _gateway, client) = cluster(&lab, &hosts);
+    let _worker = lab.worker(&hosts);
     let arkzkey = published.join("rln_final.arkzkey");
     succeeded(zkpnet().args(["zkey", "convert"]).arg(&arkzkey).arg(lab.path("rln.zkey")));
     let mut add = add_files(&client, "rln", &[lab.path("rln.zkey"), published.join("graph.bin")]);

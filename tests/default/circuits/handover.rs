@@ -38,15 +38,15 @@ fn wide_circuit(folder: &Path) -> [PathBuf; 2] {
 }
 
 fn element(value: u8) -> [u8; 32] {
-    std::array::from_fn(|place| if place == 0 { value } else { 0 })
+    std::array::from_fn(|host| if host == 0 { value } else { 0 })
 }
 
 /// A coordinator with the circuits `age` and `wide`.
-fn coordinator(lab: &Lab, places: &[Place]) -> Process {
+fn coordinator(lab: &Lab, hosts: &[Host]) -> Process {
     let settings = [("ZKPNET_TASKS__LEASE_DURATION", "10m".to_owned())];
-    let coordinator = lab.coordinator_with(&places[0], &Entrance::Founds(places), &settings);
-    lab.ready(&places[0]);
-    let client = places[0].client();
+    let coordinator = lab.coordinator_with(&hosts[0], &JoinMode::Founds(hosts), &settings);
+    lab.ready(&hosts[0]);
+    let client = hosts[0].client();
     let age = ["circuit.zkey", "circuit.r1cs", "own.wasm"].map(|file| age_check("bn128", file));
     succeeded(add_files(&client, "age", &age).arg("--token-file").arg(lab.path("token")));
     let mut wide = add_files(&client, "wide", &wide_circuit(&lab.path("")));
@@ -71,9 +71,9 @@ struct MockWorker {
 }
 
 impl MockWorker {
-    fn register(lab: &Lab, place: &Place, name: &'static str, circuits: &[&str]) -> Self {
+    fn register(lab: &Lab, host: &Host, name: &'static str, circuits: &[&str]) -> Self {
         let runtime = tokio::runtime::Runtime::new().unwrap();
-        let connect = WorkerClient::connect(format!("http://127.0.0.1:{}", place.grpc));
+        let connect = WorkerClient::connect(format!("http://127.0.0.1:{}", host.grpc));
         let client = runtime.block_on(connect).unwrap();
         let token = std::fs::read_to_string(lab.path("token")).unwrap();
         let mut mock = Self { name, runtime, client, token, orders: None };
@@ -110,17 +110,22 @@ impl MockWorker {
     fn fetch(&mut self, session: u64, lease: Option<proto::Lease>) -> Option<Vec<u8>> {
         let worker = self.name.to_owned();
         let request = self.request(proto::FetchWitnessRequest { worker, session, lease });
-        let pieces = self.runtime.block_on(self.client.fetch_witness(request));
-        let mut pieces = pieces.ok()?.into_inner();
-        let next = || self.runtime.block_on(pieces.message()).unwrap();
-        Some(std::iter::from_fn(next).flat_map(|piece| piece.values).collect())
+        let chunks = self.runtime.block_on(self.client.fetch_witness(request));
+        let mut chunks = chunks.ok()?.into_inner();
+        let next = || self.runtime.block_on(chunks.message()).unwrap();
+        Some(std::iter::from_fn(next).flat_map(|chunk| chunk.values).collect())
     }
 
     fn give_back(&mut self, lease: Option<proto::Lease>) {
-        let news = Some(proto::report_request::News::GivenBack(proto::GivenBack {}));
+        let update = Some(proto::report_request::News::GivenBack(proto::GivenBack {}));
         let worker = self.name.to_owned();
-        let report =
-            proto::ReportRequest { worker, session: SESSION, lease, news, ..Default::default() };
+        let report = proto::ReportRequest {
+            worker,
+            session: SESSION,
+            lease,
+            news: update,
+            ..Default::default()
+        };
         let request = self.request(report);
         self.runtime.block_on(self.client.report(request)).unwrap();
     }
@@ -129,12 +134,12 @@ impl MockWorker {
 #[test]
 fn only_the_holder_of_the_lease_gets_the_witness_and_only_once() {
     let lab = Lab::new();
-    let places = lab.places(1, "coordinator");
-    let _coordinator = coordinator(&lab, &places);
-    let client = &places[0].client();
-    let mut other = MockWorker::register(&lab, &places[0], "other", &[]);
+    let hosts = lab.hosts(1, "coordinator");
+    let _coordinator = coordinator(&lab, &hosts);
+    let client = &hosts[0].client();
+    let mut other = MockWorker::register(&lab, &hosts[0], "other", &[]);
     let kinds = ["circom", "circom-2", "circom-3"];
-    let mut holder = MockWorker::register(&lab, &places[0], "holder", &kinds);
+    let mut holder = MockWorker::register(&lab, &hosts[0], "holder", &kinds);
 
     submit_batch(client, &[("wide", json!({"x": 3}))]);
     let proto::Assignment { lease, witness, .. } = holder.assignment();
@@ -159,9 +164,9 @@ fn only_the_holder_of_the_lease_gets_the_witness_and_only_once() {
 
     submit_batch(client, &[("age", inputs("input.json"))]);
     let first = holder.assignment();
-    let Some(assignment::Witness::Attached(piece)) = first.witness else { panic!("no witness") };
+    let Some(assignment::Witness::Attached(chunk)) = first.witness else { panic!("no witness") };
     let expected = Witness::read(File::open(finished).unwrap()).unwrap();
-    assert!(piece.values == expected.values().as_flattened());
+    assert!(chunk.values == expected.values().as_flattened());
     holder.give_back(first.lease);
     let second = holder.assignment();
     assert_eq!((second.input, second.witness), (first.input, None));
@@ -170,16 +175,16 @@ fn only_the_holder_of_the_lease_gets_the_witness_and_only_once() {
 #[test]
 fn a_worker_proves_with_the_leaders_witness_and_computes_one_that_a_restart_has_lost() {
     let lab = Lab::new();
-    let places = lab.places(1, "coordinator");
-    let coordinator = coordinator(&lab, &places);
-    let client = &places[0].client();
+    let hosts = lab.hosts(1, "coordinator");
+    let coordinator = coordinator(&lab, &hosts);
+    let client = &hosts[0].client();
     let both = [("wide", json!({"x": 3})), ("age", inputs("input.json"))];
     let lost = submit_batch(client, &both);
     coordinator.kill();
-    let _coordinator = lab.coordinator(&places[0], &Entrance::Has);
-    lab.ready(&places[0]);
+    let _coordinator = lab.coordinator(&hosts[0], &JoinMode::Has);
+    lab.ready(&hosts[0]);
     let held = submit_batch(client, &both);
-    let _worker = lab.worker(&places);
+    let _worker = lab.worker(&hosts);
     for (lost, held) in lost.iter().zip(&held) {
         let [lost, held] = [lost, held].map(|task| proved(client, task));
         assert_eq!(held["public_inputs"], lost["public_inputs"]);

@@ -81,8 +81,8 @@ fn the_key_of_a_url_proves_one_circuit_and_does_nothing_else() {
 #[ignore = "is slow"]
 fn a_call_through_a_gateway_outlives_the_leader_that_held_its_inputs() {
     let lab = Lab::new();
-    let places = lab.places(3, "coordinator");
-    let (mut coordinators, gateway, client) = cluster(&lab, &places);
+    let hosts = lab.hosts(3, "coordinator");
+    let (mut coordinators, gateway, client) = cluster(&lab, &hosts);
     let token = lab.path("token");
     succeeded(
         add(&client, "age", "bn128", Some(&age("circuit.zkey"))).arg("--token-file").arg(&token),
@@ -98,9 +98,9 @@ fn a_call_through_a_gateway_outlives_the_leader_that_held_its_inputs() {
     std::thread::scope(|scope| {
         let caller = scope.spawn(|| call(&client, "age", &key, "input.json"));
         tasks(1);
-        coordinators[leader_of(&places)].take().unwrap().kill();
+        coordinators[leader_of(&hosts)].take().unwrap().kill();
         assert_eq!(tasks(2)[1]["error_code"], "inputs_lost");
-        let _worker = lab.worker(&places);
+        let _worker = lab.worker(&hosts);
         assert_proof(&client, &caller.join().unwrap());
     });
     for process in coordinators.iter().flatten().chain([&gateway]) {
@@ -112,11 +112,11 @@ fn a_call_through_a_gateway_outlives_the_leader_that_held_its_inputs() {
 #[ignore = "is slow"]
 fn without_a_worker_the_call_ends_in_time_and_so_does_its_task() {
     let lab = Lab::new();
-    let places = lab.places(1, "coordinator");
+    let hosts = lab.hosts(1, "coordinator");
     let settings = [("ZKPNET_HTTP__WAIT_MAX", "1s".to_owned())];
-    let _coordinator = lab.coordinator_with(&places[0], &Entrance::Founds(&places), &settings);
-    lab.ready(&places[0]);
-    let client = &places[0].client();
+    let _coordinator = lab.coordinator_with(&hosts[0], &JoinMode::Founds(&hosts), &settings);
+    lab.ready(&hosts[0]);
+    let client = &hosts[0].client();
     let token = lab.path("token");
     succeeded(
         add(client, "age", "bn128", Some(&age("circuit.zkey"))).arg("--token-file").arg(&token),

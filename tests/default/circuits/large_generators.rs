@@ -11,7 +11,8 @@ const NOP: u8 = 0x01;
 
 /// A number in LEB128, always with five bytes.
 pub(super) fn number(value: usize) -> [u8; 5] {
-    [0, 1, 2, 3, 4].map(|it| (value >> (7 * it)) as u8 & 0x7f | if it < 4 { 0x80 } else { 0 })
+    [0, 1, 2, 3, 4]
+        .map(|index| (value >> (7 * index)) as u8 & 0x7f | if index < 4 { 0x80 } else { 0 })
 }
 
 pub(super) fn take_number(bytes: &mut &[u8]) -> usize {
@@ -24,7 +25,9 @@ pub(super) fn take_number(bytes: &mut &[u8]) -> usize {
 /// rest.
 fn write_padded(path: &Path, bytes: u64) {
     let own = std::fs::read(age_check("bn128", "own.wasm")).unwrap();
-    let (mut module, mut rest, mut new_type) = (own[..8].to_vec(), &own[8..], 0);
+    let mut module = own[..8].to_vec();
+    let mut rest = &own[8..];
+    let mut new_type = 0;
     while let Some((&id, after)) = rest.split_first() {
         rest = after;
         let size = take_number(&mut rest);
@@ -59,12 +62,13 @@ fn write_padded(path: &Path, bytes: u64) {
 #[ignore = "is slow; scripts/test.sh runs it"]
 fn a_generator_of_256_mib_is_proved_with_and_never_loaded_by_the_coordinator() {
     let lab = Lab::new();
-    let places = lab.places(1, "coordinator");
+    let hosts = lab.hosts(1, "coordinator");
     // A worker that a busy machine delays must not be lost.
     let settings = [("ZKPNET_TASKS__LEASE_DURATION", "60s".to_owned())];
-    let coordinator = lab.coordinator_with(&places[0], &Entrance::Founds(&places), &settings);
-    lab.ready(&places[0]);
-    let (client, wasm) = (places[0].client(), lab.path("large.wasm"));
+    let coordinator = lab.coordinator_with(&hosts[0], &JoinMode::Founds(&hosts), &settings);
+    lab.ready(&hosts[0]);
+    let client = hosts[0].client();
+    let wasm = lab.path("large.wasm");
     write_padded(&wasm, MODULE_BYTES_MAX);
     let file = |name| age_check("bn128", name);
     let add = |name: &str, files: &[PathBuf]| {
@@ -75,7 +79,7 @@ fn a_generator_of_256_mib_is_proved_with_and_never_loaded_by_the_coordinator() {
     assert!(said.contains("wasm: is for bn254, and the key is for bls12-381"), "{said}");
     said_with(0, &add("large", &["circuit.r1cs", "circuit.sym", "circuit.zkey"].map(file)));
 
-    let _worker = lab.worker(&places);
+    let _worker = lab.worker(&hosts);
     let proof = task(&prove(&client, "large", &file("input.json")));
     assert_eq!(proof["snarkjs"]["publicSignals"], read_json(&file("public.json")));
     let wrong = json!({"inputs": read_json(&file("bad_input.json"))});
@@ -99,10 +103,12 @@ fn a_generator_of_256_mib_is_proved_with_and_never_loaded_by_the_coordinator() {
 #[test]
 #[ignore = "is slow"]
 fn a_larger_generator_is_refused_by_its_size_and_a_damaged_one_by_its_form() {
-    let (folder, files) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let folder = tempfile::tempdir().unwrap();
+    let files = tempfile::tempdir().unwrap();
     let node = DevNode::start(folder.path(), &[]);
     let client = &node.client;
-    let (wasm, zkey) = (files.path().join("large.wasm"), age_check("bn128", "circuit.zkey"));
+    let wasm = files.path().join("large.wasm");
+    let zkey = age_check("bn128", "circuit.zkey");
     let add =
         || add_files(client, "large", &[wasm.clone(), zkey.clone()]).bounded_output().unwrap();
     let limit = "has 268435457 bytes, and a witness generator may have at most 256 MiB";
@@ -113,12 +119,12 @@ fn a_larger_generator_is_refused_by_its_size_and_a_damaged_one_by_its_form() {
     // The service has the same limit for other clients.
     let content = std::fs::read(&wasm).unwrap();
     let digest = hex::encode(Sha256::digest(&content));
-    for (number, piece) in content.chunks(8 << 20).enumerate() {
+    for (number, chunk) in content.chunks(8 << 20).enumerate() {
         let first = number << 23;
-        let range = format!("bytes {first}-{}/{}", first + piece.len() - 1, content.len());
+        let range = format!("bytes {first}-{}/{}", first + chunk.len() - 1, content.len());
         let path = format!("/api/v1/uploads/{digest}");
         assert!(
-            client.send("PUT", &path, &[("content-range", &range)], piece).unwrap().status < 300
+            client.send("PUT", &path, &[("content-range", &range)], chunk).unwrap().status < 300
         );
     }
     let key = upload(client, &std::fs::read(&zkey).unwrap());

@@ -5,7 +5,7 @@ use super::*;
 
 /// Writes a circuit with so many public inputs, and its witness.
 fn with_signals(lab: &Lab, count: u32) -> [PathBuf; 2] {
-    let one: [u8; 32] = std::array::from_fn(|place| u8::from(place == 0));
+    let one: [u8; 32] = std::array::from_fn(|host| u8::from(host == 0));
     let mut matrices = <[Matrix; 3]>::default();
     matrices.iter_mut().for_each(|matrix| matrix.push([Term { wire: 1, coefficient: 0 }]));
     let r1cs = R1cs {
@@ -29,15 +29,15 @@ fn with_signals(lab: &Lab, count: u32) -> [PathBuf; 2] {
 #[ignore = "is slow"]
 fn the_most_public_signals_that_the_setting_allows_pass_through_a_cluster() {
     let lab = Lab::new();
-    let places = lab.places(1, "coordinator");
+    let hosts = lab.hosts(1, "coordinator");
     let settings = [
         ("ZKPNET_TASKS__PUBLIC_SIGNALS_MAX", "8192".to_owned()),
         ("ZKPNET_TASKS__LEASE_DURATION", "60s".to_owned()),
     ];
-    let _coordinator = lab.coordinator_with(&places[0], &Entrance::Founds(&places), &settings);
-    lab.ready(&places[0]);
-    let _worker = lab.worker(&places);
-    let (_gateway, client) = lab.gateway(&places, &[]);
+    let _coordinator = lab.coordinator_with(&hosts[0], &JoinMode::Founds(&hosts), &settings);
+    lab.ready(&hosts[0]);
+    let _worker = lab.worker(&hosts);
+    let (_gateway, client) = lab.gateway(&hosts, &[]);
     poll_until("the gateway", || client.get("/readyz").ok().filter(|ready| ready.status == 200));
     let add = |r1cs: PathBuf| {
         let mut add = add_files(&client, "wide", &[r1cs]);

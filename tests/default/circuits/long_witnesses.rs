@@ -12,7 +12,8 @@ fn node(folder: &Path, check_inputs: &str) -> DevNode {
         ("ZKPNET_PROVER__GENERATOR_TIME_MAX", "1h"),
         ("ZKPNET_HTTP__REQUEST_TIMEOUT", "10m"),
     ];
-    let (node, wasm) = (DevNode::start(&folder.join("data"), &settings), folder.join("slow.wasm"));
+    let node = DevNode::start(&folder.join("data"), &settings);
+    let wasm = folder.join("slow.wasm");
     std::fs::write(&wasm, slowed()).unwrap();
     add_with(&node.client, wasm);
     node

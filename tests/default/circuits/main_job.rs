@@ -1,15 +1,15 @@
 //! The main job, as a user does it on a cluster of processes.
 
 use crate::circuits::{age_check, cluster, command, prove, task, verify_export};
-use zkpnet_test_support::lab::{Lab, Place};
+use zkpnet_test_support::lab::{Host, Lab};
 use zkpnet_test_support::{folder_with_awkward_name, poll_until, said_with, succeeded};
 
 #[test]
 fn three_coordinators_and_a_worker_prove_before_and_after_the_leader_is_killed() {
     let lab = Lab::within(folder_with_awkward_name());
-    let places = lab.places(3, "coordinator");
-    let (mut coordinators, _gateway, client) = cluster(&lab, &places);
-    let _worker = lab.worker(&places);
+    let hosts = lab.hosts(3, "coordinator");
+    let (mut coordinators, _gateway, client) = cluster(&lab, &hosts);
+    let _worker = lab.worker(&hosts);
     let file = |name| {
         std::fs::copy(age_check("bn128", name), lab.path(name)).unwrap();
         lab.path(name)
@@ -27,10 +27,10 @@ fn three_coordinators_and_a_worker_prove_before_and_after_the_leader_is_killed()
         proved["task_id"].as_str().unwrap().to_owned()
     };
     let before = prove_and_refuse();
-    let leads = |place: &Place| {
-        place.client().get("/health").is_ok_and(|it| it.body["raft"]["is_leader"] == true)
+    let leads = |host: &Host| {
+        host.client().get("/health").is_ok_and(|health| health.body["raft"]["is_leader"] == true)
     };
-    let leader = poll_until("a leader", || places.iter().position(leads));
+    let leader = poll_until("a leader", || hosts.iter().position(leads));
     coordinators[leader].take().unwrap().kill();
     let after = prove_and_refuse();
     for task in [before, after] {

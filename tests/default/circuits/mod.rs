@@ -51,7 +51,7 @@ use std::process::{Command, Output};
 use zkpnet_circom::{Curve, Matrix, R1cs, Term, Witness};
 use zkpnet_export::snarkjs;
 use zkpnet_test_support::Bounded as _;
-use zkpnet_test_support::lab::{self, Entrance, Lab, Place, proved};
+use zkpnet_test_support::lab::{self, Host, JoinMode, Lab, proved};
 use zkpnet_test_support::{
     Client, DevNode, LIMIT, Process, metric, poll_until, said_with, succeeded, zkpnet,
 };
@@ -275,7 +275,7 @@ fn a_service_that_demands_a_ceremony_accepts_tasks_only_for_checked_keys() {
             .as_array()
             .unwrap()
             .iter()
-            .find(|it| it["circuit"] == alone["circuit"]);
+            .find(|circuit| circuit["circuit"] == alone["circuit"]);
         for circuit in [&alone, in_list.unwrap()] {
             assert_eq!(
                 circuit["warnings"].to_string().contains("keys.require"),
@@ -379,7 +379,8 @@ fn built_in_circuits_are_proved_and_take_keys_from_elsewhere() {
 #[test]
 #[ignore = "is slow"]
 fn hostile_requests_about_circuits_are_refused_with_the_reason() {
-    let (folder, files) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let folder = tempfile::tempdir().unwrap();
+    let files = tempfile::tempdir().unwrap();
     let node = DevNode::start(folder.path(), &[]);
     let client = &node.client;
     // The first tasks of a built-in circuit may come together.
@@ -498,22 +499,22 @@ fn an_upload_continues_after_the_node_was_killed() {
 }
 
 /// Starts a cluster of these coordinators, and a gateway. Returns a client for the gateway, too.
-fn cluster(lab: &Lab, places: &[Place]) -> (Vec<Option<Process>>, Process, Client) {
-    let founds = Entrance::Founds(places);
-    let coordinators = places.iter().map(|place| Some(lab.coordinator(place, &founds))).collect();
-    places.iter().for_each(|place| lab.ready(place));
-    let (gateway, client) = lab.gateway(places, &[]);
+fn cluster(lab: &Lab, hosts: &[Host]) -> (Vec<Option<Process>>, Process, Client) {
+    let founds = JoinMode::Founds(hosts);
+    let coordinators = hosts.iter().map(|host| Some(lab.coordinator(host, &founds))).collect();
+    hosts.iter().for_each(|host| lab.ready(host));
+    let (gateway, client) = lab.gateway(hosts, &[]);
     poll_until("the gateway to be ready", || {
         client.get("/readyz").is_ok_and(|response| response.status == 200).then_some(())
     });
     (coordinators, gateway, client)
 }
 
-fn leader_of(places: &[Place]) -> usize {
-    let leads = |place: &Place| {
-        place.client().get("/health").is_ok_and(|health| health.body["raft"]["is_leader"] == true)
+fn leader_of(hosts: &[Host]) -> usize {
+    let leads = |host: &Host| {
+        host.client().get("/health").is_ok_and(|health| health.body["raft"]["is_leader"] == true)
     };
-    poll_until("a leader", || places.iter().position(leads))
+    poll_until("a leader", || hosts.iter().position(leads))
 }
 
 fn ended(client: &Client, task: &str) -> Value {
@@ -532,8 +533,8 @@ fn submit(client: &Client, circuit: &str, inputs: &Path) -> String {
 #[ignore = "is slow"]
 fn a_circuit_and_large_inputs_survive_the_loss_of_the_leader_and_a_restored_backup() {
     let lab = Lab::new();
-    let places = lab.places(3, "coordinator");
-    let (mut coordinators, _gateway, client) = cluster(&lab, &places);
+    let hosts = lab.hosts(3, "coordinator");
+    let (mut coordinators, _gateway, client) = cluster(&lab, &hosts);
     let zkey = age_check("bn128", "circuit.zkey");
     let mut add = add(&client, "age-check", "bn128", Some(&zkey));
     succeeded(add.arg("--token-file").arg(lab.path("token")));
@@ -549,32 +550,32 @@ fn a_circuit_and_large_inputs_survive_the_loss_of_the_leader_and_a_restored_back
         })
     };
     let waiting = submit();
-    let in_log = |place: &Place| {
-        metric(&place.client().get("/metrics").unwrap().text, "zkpnet_open_input_bytes")
+    let in_log = |host: &Host| {
+        metric(&host.client().get("/metrics").unwrap().text, "zkpnet_open_input_bytes")
     };
     let bytes = poll_until("the task in the metrics", || {
-        places.iter().map(in_log).max().filter(|bytes| *bytes > 0)
+        hosts.iter().map(in_log).max().filter(|bytes| *bytes > 0)
     });
     assert!(bytes < 10_000, "{bytes} bytes are in the log");
 
     // The coordinator that took the files is gone for good. No worker has them yet.
-    let lost = leader_of(&places);
+    let lost = leader_of(&hosts);
     coordinators[lost].take().unwrap().kill();
-    let worker = lab.worker(&places);
+    let worker = lab.worker(&hosts);
     assert_eq!(proved(&client, &waiting)["circuit"], "age-check:latest");
     drop(worker);
     let waiting = submit();
 
     let backup = lab.path("backup");
-    let left = &places[(lost + 1) % 3];
+    let left = &hosts[(lost + 1) % 3];
     poll_until("a backup", || lab.backup(left, &backup).status.success().then_some(()));
     drop(coordinators);
-    let place = lab.place("coordinator-9", "restored");
-    said_with(0, &lab.restore(&backup, &place));
-    let _coordinator = lab.coordinator(&place, &Entrance::Has);
-    lab.ready(&place);
-    let _worker = lab.worker(std::slice::from_ref(&place));
-    proved(&place.client(), &waiting);
+    let host = lab.host("coordinator-9", "restored");
+    said_with(0, &lab.restore(&backup, &host));
+    let _coordinator = lab.coordinator(&host, &JoinMode::Has);
+    lab.ready(&host);
+    let _worker = lab.worker(std::slice::from_ref(&host));
+    proved(&host.client(), &waiting);
 }
 
 /// The constraints of a circuit whose key takes seconds to make, and its witness.
@@ -613,27 +614,27 @@ fn circuit_with_slow_key(lab: &Lab) -> [PathBuf; 2] {
 #[ignore = "is slow; scripts/test.sh runs it"]
 fn another_coordinator_makes_the_key_if_the_leader_is_killed_while_it_does() {
     let lab = Lab::new();
-    let places = lab.places(3, "coordinator");
-    let (mut coordinators, _gateway, client) = cluster(&lab, &places);
+    let hosts = lab.hosts(3, "coordinator");
+    let (mut coordinators, _gateway, client) = cluster(&lab, &hosts);
     let [constraints, witness] = circuit_with_slow_key(&lab);
     let mut add = command(&client, &["circuit", "add", "--name", "slow", "--dev-key"]);
     add.arg(constraints).arg("--token-file").arg(lab.path("token"));
     let mut adding = Process::start(&mut add, &lab.path("add.log"));
 
     // Only the coordinator that makes the key says how much of it is made.
-    let makes_key = |place: &Place| {
-        let circuit = place.client().get("/api/v1/circuits/slow");
+    let makes_key = |host: &Host| {
+        let circuit = host.client().get("/api/v1/circuits/slow");
         circuit.is_ok_and(|response| response.body["key_progress"].is_u64())
     };
-    let leader = poll_until("the leader to make a key", || places.iter().position(makes_key));
+    let leader = poll_until("the leader to make a key", || hosts.iter().position(makes_key));
     let mut prove = command(&client, &["task", "prove", "slow", "--output", "json"]);
     let submitted = task(&prove.arg(witness).bounded_output().unwrap());
-    assert!(makes_key(&places[leader]), "the key was finished before the leader was killed");
+    assert!(makes_key(&hosts[leader]), "the key was finished before the leader was killed");
     coordinators[leader].take().unwrap().kill();
 
     assert!(adding.wait(LIMIT).success(), "{}", adding.said());
     assert!(adding.said().contains("key origin dev"), "{}", adding.said());
-    let _worker = lab.worker(&places);
+    let _worker = lab.worker(&hosts);
     proved(&client, submitted["task_id"].as_str().unwrap());
 }
 

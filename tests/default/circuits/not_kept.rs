@@ -58,14 +58,15 @@ fn readable(lab: &Lab, tasks: &[String]) -> Vec<Vec<u8>> {
     let key = DataKey::load(&lab.path("data.key")).unwrap().unwrap();
     let tasks: Vec<TaskId> = tasks.iter().map(|id| TaskId(id.parse().unwrap())).collect();
     let sample = key.seal(tasks[0], b"", 0).unwrap();
-    let (mark, head) = (&sample[..4], &sample[..12]);
+    let mark = &sample[..4];
+    let head = &sample[..12];
     let files: Vec<_> = files(&lab.path("")).into_iter().map(|(_, content)| content).collect();
     let mut sealed = std::collections::BTreeSet::new();
     for file in &files {
-        for (start, room) in memchr::memmem::find_iter(file, mark)
+        for (start, capacity) in memchr::memmem::find_iter(file, mark)
             .flat_map(|start| (10..16).map(move |bits| (start, 1 << bits)))
         {
-            let rest = file.get(start + head.len()..start + sample.len() + room);
+            let rest = file.get(start + head.len()..start + sample.len() + capacity);
             sealed.extend(rest.map(|rest| [head, rest].concat()));
         }
     }
@@ -86,8 +87,8 @@ fn readable(lab: &Lab, tasks: &[String]) -> Vec<Vec<u8>> {
 #[cfg_attr(unix, ignore = "is slow")]
 fn no_file_has_their_inputs_whatever_fails_and_only_a_lost_leader_fails_them() {
     let lab = Lab::new();
-    let places = lab.places(3, "coordinator");
-    let (mut coordinators, _gateway, client) = cluster(&lab, &places);
+    let hosts = lab.hosts(3, "coordinator");
+    let (mut coordinators, _gateway, client) = cluster(&lab, &hosts);
     let zkey = age_check("bn128", "circuit.zkey");
     for (name, keeps) in [("age", "true"), ("login", "false")] {
         let mut add = add(&client, name, "bn128", Some(&zkey));
@@ -97,12 +98,12 @@ fn no_file_has_their_inputs_whatever_fails_and_only_a_lost_leader_fails_them() {
     }
 
     // A worker hangs with a lease, and dies.
-    let (frozen, _) = lab.worker_with("frozen", &places, &[]);
+    let (frozen, _) = lab.worker_with("frozen", &hosts, &[]);
     proved(&client, &send(&client, "login", &inputs(NOT_KEPT, 0), ""));
     frozen.signal("STOP");
     let survivors = send_all(&client);
     frozen.kill();
-    let worker = lab.worker(&places);
+    let worker = lab.worker(&hosts);
     let survived: Vec<_> = survivors.iter().map(|task| proved(&client, task)).collect();
     assert!(survived.iter().all(|task| task["keep_inputs"] == false), "{survived:?}");
     worker.stop();
@@ -111,8 +112,8 @@ fn no_file_has_their_inputs_whatever_fails_and_only_a_lost_leader_fails_them() {
         .map(|json| send(&client, "age", &json, ""));
     let lost = send_all(&client);
     let backup = lab.path("backup");
-    poll_until("a backup", || lab.backup(&places[0], &backup).status.success().then_some(()));
-    coordinators[leader_of(&places)].take().unwrap().kill();
+    poll_until("a backup", || lab.backup(&hosts[0], &backup).status.success().then_some(()));
+    coordinators[leader_of(&hosts)].take().unwrap().kill();
     // No worker is there, so the new leader ends them by itself.
     for task in &lost {
         assert_eq!(ended(&client, task)["error_code"], "inputs_lost");
@@ -128,13 +129,13 @@ fn no_file_has_their_inputs_whatever_fails_and_only_a_lost_leader_fails_them() {
     let witness = Witness::read(File::open(age_check("bn128", "circuit.wtns")).unwrap()).unwrap();
     assert!(!has(NOT_KEPT.as_bytes()) && !has(&witness.values()[10]), "an input can be read");
 
-    let place = lab.place("coordinator-9", "restored");
-    said_with(0, &lab.restore(&backup, &place));
-    let _coordinator = lab.coordinator(&place, &Entrance::Has);
-    lab.ready(&place);
-    let _worker = lab.worker(std::slice::from_ref(&place));
-    kept.iter().for_each(|task| drop(proved(&place.client(), task)));
-    assert!(lost.iter().all(|task| ended(&place.client(), task)["error_code"] == "inputs_lost"));
+    let host = lab.host("coordinator-9", "restored");
+    said_with(0, &lab.restore(&backup, &host));
+    let _coordinator = lab.coordinator(&host, &JoinMode::Has);
+    lab.ready(&host);
+    let _worker = lab.worker(std::slice::from_ref(&host));
+    kept.iter().for_each(|task| drop(proved(&host.client(), task)));
+    assert!(lost.iter().all(|task| ended(&host.client(), task)["error_code"] == "inputs_lost"));
 }
 
 #[test]
@@ -142,8 +143,8 @@ fn no_file_has_their_inputs_whatever_fails_and_only_a_lost_leader_fails_them() {
 #[cfg_attr(unix, ignore = "is slow")]
 fn a_handover_and_a_rolling_restart_fail_none_and_their_retries_are_still_compared() {
     let lab = Lab::new();
-    let places = lab.places(3, "coordinator");
-    let (mut coordinators, _gateway, client) = cluster(&lab, &places);
+    let hosts = lab.hosts(3, "coordinator");
+    let (mut coordinators, _gateway, client) = cluster(&lab, &hosts);
     let zkey = age_check("bn128", "circuit.zkey");
     for (name, keeps) in [("age", "true"), ("login", "false")] {
         let mut add = add(&client, name, "bn128", Some(&zkey));
@@ -156,16 +157,16 @@ fn a_handover_and_a_rolling_restart_fail_none_and_their_retries_are_still_compar
     };
     let first = keyed();
     let mut tasks = send_all(&client);
-    said_with(0, &lab.operate(&places[leader_of(&places)], &["transfer-leader"]));
-    for _ in &places {
+    said_with(0, &lab.operate(&hosts[leader_of(&hosts)], &["transfer-leader"]));
+    for _ in &hosts {
         tasks.push(send(&client, "login", &inputs(NOT_KEPT, 0), ""));
-        let leader = leader_of(&places);
+        let leader = leader_of(&hosts);
         coordinators[leader].take().unwrap().stop();
-        coordinators[leader] = Some(lab.coordinator(&places[leader], &Entrance::Has));
-        lab.ready(&places[leader]);
+        coordinators[leader] = Some(lab.coordinator(&hosts[leader], &JoinMode::Has));
+        lab.ready(&hosts[leader]);
     }
     assert_eq!(keyed(), first);
-    let _worker = lab.worker(&places);
+    let _worker = lab.worker(&hosts);
     tasks.iter().for_each(|task| drop(proved(&client, task)));
     let found = readable(&lab, &tasks);
     assert!(found.iter().all(|bytes| memchr::memmem::find(bytes, NOT_KEPT.as_bytes()).is_none()));

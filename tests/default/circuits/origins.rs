@@ -73,7 +73,7 @@ fn a_beacon_above_the_bound_gives_imported_and_a_warning() {
     let node = DevNode::start(folder.path(), &[]);
     let sound = "../../../crates/groth16/fixtures/ceremony/bn128";
     let mut ptau = std::fs::read(fixture(&format!("trust/{sound}/powers.ptau"))).unwrap();
-    let name = ptau.windows(8).position(|it| it == b"beacon\x02\x0a").unwrap();
+    let name = ptau.windows(8).position(|window| window == b"beacon\x02\x0a").unwrap();
     ptau[name + 7] = 63;
     let slow = folder.path().join("slow.ptau");
     std::fs::write(&slow, ptau).unwrap();
@@ -93,8 +93,8 @@ fn a_refused_key_verifies_nothing_replaces_nothing_and_is_shown() {
     says(client, 0, "circuit add --name good square.r1cs honest.zkey", &["key origin imported"]);
     says(client, 0, "circuit check good --ptau square.ptau", &["key origin ceremony"]);
     // The header names another ceremony, so the record does not follow from it.
-    let (mut ptau, damaged) =
-        (std::fs::read(fixture("trust/square.ptau")).unwrap(), folder.path().join("ptau"));
+    let mut ptau = std::fs::read(fixture("trust/square.ptau")).unwrap();
+    let damaged = folder.path().join("ptau");
     ptau[64] += 1;
     std::fs::write(&damaged, ptau).unwrap();
     says(client, 1, &format!("circuit check good --ptau {}", word(&damaged)), &["is unchanged"]);
@@ -164,10 +164,10 @@ fn a_merkle_circuit_gets_no_key_that_is_refused() {
 #[ignore = "is slow"]
 fn an_open_task_is_not_proved_with_a_key_that_is_refused_by_then() {
     let lab = Lab::new();
-    let places = lab.places(1, "coordinator");
-    let coordinator = lab.coordinator(&places[0], &Entrance::Founds(&places));
-    lab.ready(&places[0]);
-    let client = &places[0].client();
+    let hosts = lab.hosts(1, "coordinator");
+    let coordinator = lab.coordinator(&hosts[0], &JoinMode::Founds(&hosts));
+    lab.ready(&hosts[0]);
+    let client = &hosts[0].client();
     let as_operator = |code, line: &str, expected| {
         says(
             client,
@@ -180,12 +180,13 @@ fn an_open_task_is_not_proved_with_a_key_that_is_refused_by_then() {
     let open = task(&run(client, "task prove square square.wtns --output json"))["task_id"].take();
     coordinator.kill();
     let _coordinator =
-        lab.coordinator_with(&places[0], &Entrance::Has, &[(REQUIRE.0, REQUIRE.1.into())]);
-    lab.ready(&places[0]);
+        lab.coordinator_with(&hosts[0], &JoinMode::Has, &[(REQUIRE.0, REQUIRE.1.into())]);
+    lab.ready(&hosts[0]);
     as_operator(0, "cluster status", "refuses the key of square");
     says(client, 0, "cluster status", &["refuses the key of some circuits"]);
 
-    let (_worker, open) = (lab.worker_with("worker", &places, &[]), open.as_str().unwrap());
+    let _worker = lab.worker_with("worker", &hosts, &[]);
+    let open = open.as_str().unwrap();
     let failed = poll_until("the task to fail", || {
         let task = client.get(&format!("/api/v1/tasks/{open}?wait=10s")).ok()?.body;
         (task["status"] == "failed").then_some(task)
@@ -240,7 +241,7 @@ fn stored_keys_keep_proving_until_one_command_gives_them_their_origins() {
     says(client, 2, "circuit check --ptau none", &["cannot read none"]);
     says(client, 0, "circuit check", &["no key is marked"]);
     let origins =
-        ["erased", "no-record", "prepared"].map(|it| shown(client, it)["key_origin"].take());
+        ["erased", "no-record", "prepared"].map(|name| shown(client, name)["key_origin"].take());
     assert_eq!(origins, ["imported", "imported", "ceremony"]);
     let said = says(client, 0, "circuit show prepared", &["key origin ceremony", "included"]);
     assert!(!said.contains("warning"), "{said}");
@@ -254,7 +255,8 @@ fn a_key_whose_delta_is_tau_loses_the_origin_that_a_release_recorded() {
     let stored = fixture("trust/repeated.tar.gz");
     succeeded(Command::new("tar").arg("xzf").arg(stored).current_dir(folder.path()));
     let node = DevNode::start(folder.path(), &[]);
-    let (client, reason) = (&node.client, "repeats a secret of the .ptau file");
+    let client = &node.client;
+    let reason = "repeats a secret of the .ptau file";
     says(client, 0, "circuit show repeated", &["key origin ceremony"]);
     says(client, 1, "circuit check repeated --ptau repeated.ptau", &["key origin dev", reason]);
     let add = "circuit add --name new square.r1cs repeated.zkey repeated.ptau";

@@ -63,10 +63,10 @@ fn every_route_takes_the_circuits_key_and_refuses_another() {
 #[test]
 fn replace_key_fails_a_pinned_task_and_its_retry_keeps_the_pin() {
     let lab = Lab::new();
-    let places = lab.places(1, "coordinator");
-    let _coordinator = lab.coordinator(&places[0], &Entrance::Founds(&places));
-    lab.ready(&places[0]);
-    let client = &places[0].client();
+    let hosts = lab.hosts(1, "coordinator");
+    let _coordinator = lab.coordinator(&hosts[0], &JoinMode::Founds(&hosts));
+    lab.ready(&hosts[0]);
+    let client = &hosts[0].client();
     let token = format!("--token-file {}", word(&lab.path("token")));
     says(client, 0, &format!("circuit add square.r1cs honest.zkey {token}"), &[]);
     let old = key_of(client, "square");

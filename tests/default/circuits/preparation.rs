@@ -8,7 +8,7 @@ use sha2::{Digest as _, Sha256};
 use std::path::{Path, PathBuf};
 use tonic::transport::Channel;
 use zkpnet_test_support::Bounded as _;
-use zkpnet_test_support::lab::{Entrance, Lab, Place};
+use zkpnet_test_support::lab::{Host, JoinMode, Lab};
 use zkpnet_test_support::{
     Client, DevNode, LIMIT, metric, poll_for, poll_until, said_with, succeeded, zkpnet,
 };
@@ -41,7 +41,8 @@ const FALLBACK: &str = "proves with the original key";
 
 /// The points that a worker makes for `age_check` with its constraints.
 fn points(curve: &str) -> Vec<u8> {
-    let (key, r1cs) = (age_check(curve, "circuit.zkey"), age_check(curve, "circuit.r1cs"));
+    let key = age_check(curve, "circuit.zkey");
+    let r1cs = age_check(curve, "circuit.r1cs");
     let (progress, stop) = Default::default();
     zkpnet_proof::circom::make_points(&key, Some(&r1cs), &progress, &stop).unwrap()
 }
@@ -89,7 +90,8 @@ fn a_single_node_prepares_a_key_proves_with_it_and_goes_back() {
         };
         succeeded(&mut add_age(client, curve));
         proves_at_once(client, curve);
-        let (before, (keys, bytes)) = (stored(), loaded());
+        let before = stored();
+        let (keys, bytes) = loaded();
 
         let said = succeeded(&mut command(client, &["circuit", "prepare", "age", "--wait"]));
         assert!(said.contains("prepared key: ready"), "{said}");
@@ -115,7 +117,8 @@ fn a_single_node_prepares_a_key_proves_with_it_and_goes_back() {
 #[test]
 #[ignore = "is slow"]
 fn a_key_that_cannot_be_prepared_or_is_prepared_already_says_so() {
-    let (folder, files) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let folder = tempfile::tempdir().unwrap();
+    let files = tempfile::tempdir().unwrap();
     let node = DevNode::start(folder.path(), &[]);
     let run =
         |args: &[&str]| command(&node.client, &["circuit"]).args(args).bounded_output().unwrap();
@@ -139,16 +142,17 @@ fn a_key_that_cannot_be_prepared_or_is_prepared_already_says_so() {
 #[ignore = "is slow"]
 fn points_that_are_damaged_or_not_in_a_backup_fail_no_task_and_are_made_again() {
     let lab = Lab::new();
-    let places = lab.places(1, "coordinator");
-    let coordinator = lab.coordinator_with(&places[0], &Entrance::Founds(&places), &long_leases());
-    lab.ready(&places[0]);
-    let (client, points) = (places[0].client(), points("bn128"));
+    let hosts = lab.hosts(1, "coordinator");
+    let coordinator = lab.coordinator_with(&hosts[0], &JoinMode::Founds(&hosts), &long_leases());
+    lab.ready(&hosts[0]);
+    let client = hosts[0].client();
+    let points = points("bn128");
     request_in(&lab, &client);
-    let worker = lab.worker(&places);
+    let worker = lab.worker(&hosts);
     until_state(&client, "ready");
-    said_with(0, &lab.backup(&places[0], &lab.path("backup")));
+    said_with(0, &lab.backup(&hosts[0], &lab.path("backup")));
 
-    let file = file_of(&points, &places[0].data);
+    let file = file_of(&points, &hosts[0].data);
     std::fs::write(&file, vec![7; points.len()]).unwrap();
     proves_at_once(&client, "bn128");
     poll_until("the worker's warning", || worker.said().contains(FALLBACK).then_some(()));
@@ -157,14 +161,14 @@ fn points_that_are_damaged_or_not_in_a_backup_fail_no_task_and_are_made_again() 
     poll_until("sound points", || (std::fs::read(&file).ok()? == points).then_some(()));
     drop((worker, coordinator));
 
-    let place = lab.place("coordinator-9", "restored");
-    said_with(0, &lab.restore(&lab.path("backup"), &place));
-    let _coordinator = lab.coordinator_with(&place, &Entrance::Has, &long_leases());
-    lab.ready(&place);
-    until_state(&place.client(), "waiting");
-    let worker = lab.worker(std::slice::from_ref(&place));
-    until_state(&place.client(), "ready");
-    proves_at_once(&place.client(), "bn128");
+    let host = lab.host("coordinator-9", "restored");
+    said_with(0, &lab.restore(&lab.path("backup"), &host));
+    let _coordinator = lab.coordinator_with(&host, &JoinMode::Has, &long_leases());
+    lab.ready(&host);
+    until_state(&host.client(), "waiting");
+    let worker = lab.worker(std::slice::from_ref(&host));
+    until_state(&host.client(), "ready");
+    proves_at_once(&host.client(), "bn128");
     let digest = hex::encode(Sha256::digest(&points));
     poll_until("the worker to fetch the points", || worker.said().contains(&digest).then_some(()));
     assert!(!worker.said().contains(FALLBACK));
@@ -179,9 +183,9 @@ struct MockWorker {
 }
 
 impl MockWorker {
-    fn at(lab: &Lab, place: &Place) -> Self {
+    fn at(lab: &Lab, host: &Host) -> Self {
         let runtime = tokio::runtime::Runtime::new().unwrap();
-        let endpoint = Channel::from_shared(format!("http://127.0.0.1:{}", place.grpc)).unwrap();
+        let endpoint = Channel::from_shared(format!("http://127.0.0.1:{}", host.grpc)).unwrap();
         let client = WorkerClient::new(runtime.block_on(endpoint.connect()).unwrap());
         let token =
             format!("Bearer {}", std::fs::read_to_string(lab.path("token")).unwrap().trim());
@@ -208,10 +212,16 @@ impl MockWorker {
     }
 
     /// Returns how many bytes the leader has. Without news, the worker takes a new job.
-    fn call(&mut self, news: Option<News>) -> u64 {
-        let (job, memory_bytes) = (self.job.clone(), if news.is_none() { u64::MAX } else { 0 });
-        let message =
-            proto::PrepareRequest { worker: "mock".into(), session: 7, memory_bytes, job, news };
+    fn call(&mut self, update: Option<News>) -> u64 {
+        let job = self.job.clone();
+        let memory_bytes = if update.is_none() { u64::MAX } else { 0 };
+        let message = proto::PrepareRequest {
+            worker: "mock".into(),
+            session: 7,
+            memory_bytes,
+            job,
+            news: update,
+        };
         let reply = poll_until("a response", || {
             let request = self.request(message.clone());
             self.runtime.block_on(self.client.prepare(request)).ok()
@@ -227,9 +237,10 @@ impl MockWorker {
         });
     }
 
-    fn send(&mut self, whole: &[u8], offset: usize, piece: &[u8]) -> u64 {
-        let (digest, offset) = (Sha256::digest(whole).to_vec(), offset as u64);
-        self.call(Some(News::Piece(proto::PointsPiece { digest, offset, bytes: piece.to_vec() })))
+    fn send(&mut self, whole: &[u8], offset: usize, chunk: &[u8]) -> u64 {
+        let digest = Sha256::digest(whole).to_vec();
+        let offset = offset as u64;
+        self.call(Some(News::Piece(proto::PointsPiece { digest, offset, bytes: chunk.to_vec() })))
     }
 }
 
@@ -241,13 +252,15 @@ fn long_leases() -> [(&'static str, String); 1] {
 #[ignore = "is slow"]
 fn wrong_points_of_a_worker_are_refused_until_the_attempts_are_used_up() {
     let lab = Lab::new();
-    let places = lab.places(1, "coordinator");
-    let _coordinator = lab.coordinator_with(&places[0], &Entrance::Founds(&places), &long_leases());
-    lab.ready(&places[0]);
-    let (client, sound) = (places[0].client(), points("bn128"));
+    let hosts = lab.hosts(1, "coordinator");
+    let _coordinator = lab.coordinator_with(&hosts[0], &JoinMode::Founds(&hosts), &long_leases());
+    lab.ready(&hosts[0]);
+    let client = hosts[0].client();
+    let sound = points("bn128");
     request_in(&lab, &client);
-    let mut mock = MockWorker::at(&lab, &places[0]);
-    let (mut swapped, mut renumbered) = (sound.clone(), sound.clone());
+    let mut mock = MockWorker::at(&lab, &hosts[0]);
+    let mut swapped = sound.clone();
+    let mut renumbered = sound.clone();
     swapped[32..32 + 128].rotate_left(64);
     renumbered[0] = 99;
     let longer = [&sound[..], &[0]].concat();
@@ -270,7 +283,7 @@ fn wrong_points_of_a_worker_are_refused_until_the_attempts_are_used_up() {
     mock.call(None);
     assert_eq!(mock.job, None);
     poll_until("the wrong points to go", || {
-        let is_gone = |points: &&Vec<u8>| !file_of(points, &places[0].data).exists();
+        let is_gone = |points: &&Vec<u8>| !file_of(points, &hosts[0].data).exists();
         [&swapped, &renumbered].iter().all(is_gone).then_some(())
     });
 
@@ -280,40 +293,41 @@ fn wrong_points_of_a_worker_are_refused_until_the_attempts_are_used_up() {
     assert_eq!(until_state(&client, "ready").get("preparation_error"), None);
 }
 
-fn leader(places: &[Place]) -> usize {
-    let leads = |place: &Place| {
-        place.client().get("/health").is_ok_and(|it| it.body["raft"]["is_leader"] == true)
+fn leader(hosts: &[Host]) -> usize {
+    let leads = |host: &Host| {
+        host.client().get("/health").is_ok_and(|health| health.body["raft"]["is_leader"] == true)
     };
-    poll_until("a leader", || places.iter().position(leads))
+    poll_until("a leader", || hosts.iter().position(leads))
 }
 
 #[test]
 #[ignore = "is slow"]
 fn a_new_leader_takes_the_points_of_the_same_attempt() {
     let lab = Lab::new();
-    let places = lab.places(3, "coordinator");
-    let start =
-        |place| Some(lab.coordinator_with(place, &Entrance::Founds(&places), &long_leases()));
-    let mut coordinators: Vec<_> = places.iter().map(start).collect();
-    places.iter().for_each(|place| lab.ready(place));
-    let (first, points) = (leader(&places), points("bn128"));
-    request_in(&lab, &places[first].client());
-    let mut mock = MockWorker::at(&lab, &places[first]);
+    let hosts = lab.hosts(3, "coordinator");
+    let start = |host| Some(lab.coordinator_with(host, &JoinMode::Founds(&hosts), &long_leases()));
+    let mut coordinators: Vec<_> = hosts.iter().map(start).collect();
+    hosts.iter().for_each(|host| lab.ready(host));
+    let first = leader(&hosts);
+    let points = points("bn128");
+    request_in(&lab, &hosts[first].client());
+    let mut mock = MockWorker::at(&lab, &hosts[first]);
     mock.take(1);
     mock.call(Some(News::Percent(40)));
-    let said = succeeded(&mut command(&places[first].client(), &["circuit", "show", "age"]));
+    let said = succeeded(&mut command(&hosts[first].client(), &["circuit", "show", "age"]));
     assert!(said.contains("prepared key: preparing, 40 %"), "{said}");
     assert_eq!(mock.send(&points, 0, &points[..100]), 100);
 
     coordinators[first].take().unwrap().kill();
-    let second = &places[leader(&places)];
+    let second = &hosts[leader(&hosts)];
     let mut mock = MockWorker { job: mock.job.clone(), ..MockWorker::at(&lab, second) };
     assert_eq!(mock.send(&points, 100, &points[100..]), 0);
     assert_eq!(mock.job.as_ref().unwrap().attempt, 1);
     assert_eq!(mock.send(&points, 0, &points), points.len() as u64);
     until_state(&second.client(), "ready");
     poll_until("both coordinators to have the points", || {
-        (places.iter().filter(|it| file_of(&points, &it.data).exists()).count() == 2).then_some(())
+        (hosts.iter().filter(|node| file_of(&points, &node.data).exists()).count() == 2)
+            .then_some(())
     });
 }
 
@@ -321,17 +335,17 @@ fn a_new_leader_takes_the_points_of_the_same_attempt() {
 #[ignore = "is slow"]
 fn the_key_of_a_lost_worker_goes_to_another_one() {
     let lab = Lab::new();
-    let places = lab.places(1, "coordinator");
-    let (_coordinators, _gateway, client) = cluster(&lab, &places);
+    let hosts = lab.hosts(1, "coordinator");
+    let (_coordinators, _gateway, client) = cluster(&lab, &hosts);
     request_in(&lab, &client);
     poll_until("a job", || {
         // It sends no heartbeats, so it may be lost before it has asked.
-        let mut mock = MockWorker::at(&lab, &places[0]);
+        let mut mock = MockWorker::at(&lab, &hosts[0]);
         mock.call(None);
         mock.job.take()
     });
     let circuit = until_state(&client, "waiting");
     assert_eq!(circuit["preparation_error"], "the worker was lost or restarted");
-    let _worker = lab.worker(&places);
+    let _worker = lab.worker(&hosts);
     assert_eq!(until_state(&client, "ready").get("preparation_error"), None);
 }

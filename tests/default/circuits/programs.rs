@@ -91,7 +91,8 @@ fn programs_prove_a_circuit_with_any_files_and_a_wrong_input_is_the_clients_faul
     let failed = ended(client, &submit(client, "key-and-names", &age("bad.wtns")));
     assert_eq!(failed["error_code"], "witness_or_key_wrong", "{failed}");
 
-    let (inputs, runs) = (folder.path().join("inputs.json"), programs.runs());
+    let inputs = folder.path().join("inputs.json");
+    let runs = programs.runs();
     for (json, reason) in [
         (r#"{"birth":[1,2],"salt":1,"today":1,"years":1}"#, "`birth` has 2 values"),
         (r#"{"birth":[1,2,3],"salt":1,"today":1}"#, "`years` is missing"),
@@ -245,13 +246,13 @@ impl Tenant {
 #[cfg_attr(target_os = "linux", ignore = "is slow")]
 fn a_task_waits_for_a_worker_that_has_the_program_of_its_own_tenant() {
     let lab = Lab::new();
-    let places = lab.places(1, "coordinator");
+    let hosts = lab.hosts(1, "coordinator");
     let settings = [("ZKPNET_TASKS__LEASE_DURATION", "60s".to_owned())];
-    let _coordinator = lab.coordinator_with(&places[0], &Entrance::Founds(&places), &settings);
-    lab.ready(&places[0]);
-    let client = places[0].client();
+    let _coordinator = lab.coordinator_with(&hosts[0], &JoinMode::Founds(&hosts), &settings);
+    lab.ready(&hosts[0]);
+    let client = hosts[0].client();
     let [shop, other] = ["shop", "other"].map(|name| Tenant::new(&lab, &client, name));
-    let plain = lab.worker_with("a-plain", &places, &[]).0;
+    let plain = lab.worker_with("a-plain", &hosts, &[]).0;
     let mut early = command(&client, &["task", "prove", "age"]);
     early.arg(age("input.json")).env("ZKPNET_API_KEY", &shop.key);
     assert!(said_with(1, &early.bounded_output().unwrap()).contains("no witness generator"));
@@ -261,7 +262,7 @@ fn a_task_waits_for_a_worker_that_has_the_program_of_its_own_tenant() {
         of_both.bind(tenant, &age("circuit.r1cs"), Some(&age("own.wasm")));
     }
     let file = [("ZKPNET_CONFIG", of_both.write_configuration().display().to_string())];
-    let (mut off, pages) = lab.worker_with("c-off", &places, &file);
+    let (mut off, pages) = lab.worker_with("c-off", &hosts, &file);
     off.until_ready(&pages);
     off.stop();
     let waiting = [&shop, &other].map(|tenant| tenant.submit("input.json"));
@@ -274,7 +275,7 @@ fn a_task_waits_for_a_worker_that_has_the_program_of_its_own_tenant() {
     let mut programs = Programs::new(&lab.path("programs"), &executable());
     programs.bind("shop", &age("circuit.r1cs"), Some(&age("own.wasm")));
     let file = [("ZKPNET_CONFIG", programs.write_configuration().display().to_string())];
-    let _equipped = lab.worker_with("b-equipped", &places, &file).0;
+    let _equipped = lab.worker_with("b-equipped", &hosts, &file).0;
     assert_eq!(shop.prover_of(&waiting[0]), "b-equipped");
     assert_eq!(shop.prover_of(&shop.submit("input.json")), "b-equipped");
     assert_eq!(programs.runs(), [2, 2]);
@@ -306,7 +307,8 @@ fn a_generator_in_cpp_computes_witnesses_with_circom() {
     circom.args(["split.circom", "--r1cs", "--sym", "--c", "--no_asm"]);
     succeeded(circom.current_dir(folder.path()));
     succeeded(Command::new("make").arg("CFLAGS=-std=c++11 -I.").current_dir(file("split_cpp")));
-    let (digest, program) = (digest(&file("split.r1cs")), file("split_cpp/split"));
+    let digest = digest(&file("split.r1cs"));
+    let program = file("split_cpp/split");
     let setting = format!("digest={digest};witness={}", program.display());
     let node = DevNode::start(&file("data"), &[("ZKPNET_WORKER__PROGRAMS", &setting)]);
     let client = &node.client;
@@ -319,12 +321,12 @@ fn a_generator_in_cpp_computes_witnesses_with_circom() {
     let task =
         result(r#"{"sum": 9007199254740992, "parts": [9007199254740993, "-1"], "place": 0}"#);
     assert_eq!(task["snarkjs"]["publicSignals"][2], "9007199254740992", "{task}");
-    for (parts, place, code, reason) in [
+    for (parts, host, code, reason) in [
         ([1, 2], 0, "witness_unsatisfied", "an assertion failed"),
         ([0, 2], 0, "witness_unsatisfied", "a division by zero"),
         ([1, 1], 2_000_000_000, "generator_failed", "signal 11"),
     ] {
-        let task = result(&json!({"sum": 2, "parts": parts, "place": place}).to_string());
+        let task = result(&json!({"sum": 2, "parts": parts, "place": host}).to_string());
         assert_eq!(task["error_code"], code, "{task}");
         assert!(task["error"].as_str().unwrap().contains(reason), "{task}");
     }

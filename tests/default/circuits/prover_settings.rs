@@ -82,7 +82,7 @@ fn the_check_of_the_instructions_leaves_the_threads_to_their_setting() {
     let folder = tempfile::tempdir().unwrap();
     let node = proving(folder.path(), &[("ZKPNET_PROVER__THREADS", "3")]);
     let threads = fs::read_dir(format!("/proc/{}/task", node.id())).unwrap().flatten();
-    let names = threads.filter_map(|it| fs::read_to_string(it.path().join("comm")).ok());
+    let names = threads.filter_map(|thread| fs::read_to_string(thread.path().join("comm")).ok());
     assert_eq!(names.filter(|name| name == "keys-2\n").count(), 1);
 }
 

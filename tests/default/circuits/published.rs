@@ -16,14 +16,15 @@ fn published(name: &str) -> PathBuf {
 fn forms(cache: &Path) -> (usize, usize) {
     let files = fs::read_dir(cache).unwrap().map(|entry| entry.unwrap().path());
     let files = files.filter(|path| !path.ends_with(".gitignore"));
-    let entries = files.filter(|path| !path.ends_with("secret")).map(|it| fs::read(it).unwrap());
+    let entries =
+        files.filter(|path| !path.ends_with("secret")).map(|path| fs::read(path).unwrap());
     let (rewritten, others): (Vec<_>, Vec<_>) =
-        entries.partition(|it| String::from_utf8_lossy(it).contains("zkpnet:rewritten"));
+        entries.partition(|entry| String::from_utf8_lossy(entry).contains("zkpnet:rewritten"));
     (rewritten.len(), others.len())
 }
 
 #[test]
-#[ignore = "needs the generators that scripts/parts.sh downloads"]
+#[ignore = "needs the generators that scripts/install-tools.sh downloads"]
 fn commands_give_the_published_witness_and_a_proof_in_both_forms() {
     let folder = tempfile::tempdir().unwrap();
     let path = |name: &str| folder.path().join(name);
@@ -53,10 +54,11 @@ fn commands_give_the_published_witness_and_a_proof_in_both_forms() {
 }
 
 #[test]
-#[ignore = "needs the generators that scripts/parts.sh downloads"]
+#[ignore = "needs the generators that scripts/install-tools.sh downloads"]
 fn the_service_proves_in_the_form_that_its_file_chooses() {
     for (rewrite, first, later) in [(true, (0, 0), (1, 0)), (false, (0, 1), (0, 1))] {
-        let (data, files) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let data = tempfile::tempdir().unwrap();
+        let files = tempfile::tempdir().unwrap();
         let [config, inputs] = ["node.yaml", "input.json"].map(|name| files.path().join(name));
         fs::write(&config, format!("witness:\n  rewrite: {rewrite}\n")).unwrap();
         fs::write(&inputs, r#"{"a": 3, "b": 11}"#).unwrap();

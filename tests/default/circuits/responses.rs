@@ -93,7 +93,7 @@ fn one_request_returns_the_proof_however_its_body_was_saved() {
         text.encode_utf16().flat_map(order).collect()
     };
     let deep = format!("\"years\": {}18{}", "[".repeat(200_000), "]".repeat(200_000));
-    let shown = |task: Value| ["public_inputs", "summary", "meta"].map(|it| task[it].clone());
+    let shown = |task: Value| ["public_inputs", "summary", "meta"].map(|name| task[name].clone());
     let expected = shown(proved(client, "bn128", clean.as_bytes()));
     for body in [
         marked.clone().into_bytes(),
@@ -184,8 +184,8 @@ fn the_files_of_snarkjs_are_verified_with_a_name_a_digest_or_the_key_itself() {
     let client = &node.client;
     for (curve, other) in [("bn128", "bls12381"), ("bls12381", "bn128")] {
         use_as_prover_server(client, curve, curve);
-        let (key, signals) =
-            (fixture(curve, "verification_key.json"), fixture(curve, "public.json"));
+        let key = fixture(curve, "verification_key.json");
+        let signals = fixture(curve, "public.json");
         let ours = body_of(200, client.get(&format!("/api/v1/circuits/{curve}/verifying-key")));
         for field in ["protocol", "curve", "nPublic", "vk_alpha_1", "vk_delta_2", "IC"] {
             assert_eq!(ours[field], key[field], "{field}");
@@ -228,7 +228,8 @@ fn a_dev_key_warns_in_its_contract_and_keeps_its_names_when_it_is_replaced() {
     let client = &node.client;
     succeeded(&mut add(client, "age", "bn128", None));
     let task = proved(client, "age", &inputs("bn128"));
-    let (id, digest) = (task["task_id"].as_str().unwrap(), task["verifying_key"].as_str().unwrap());
+    let id = task["task_id"].as_str().unwrap();
+    let digest = task["verifying_key"].as_str().unwrap();
     let get = |path: &str| body_of(200, client.get(&format!("/api/v1/{path}")));
     let warns = |text: &Value| text.as_str().is_some_and(|text| text.contains("can forge proofs"));
     assert!(warns(&get("circuit/age/smart_contract_verifier?dev_key=true")["contract_code"]));
@@ -258,7 +259,8 @@ fn a_dev_key_warns_in_its_contract_and_keeps_its_names_when_it_is_replaced() {
     assert_eq!(get(&format!("circuits/{digest}/verifying-key"))["public_inputs"], names);
     assert_eq!(get(&format!("circuits/{digest}"))["key_origin"], "dev");
     for (circuit, is_valid) in [(digest, true), ("age", false)] {
-        let (proof, signals) = (&task["proof"], &task["snarkjs"]["publicSignals"]);
+        let proof = &task["proof"];
+        let signals = &task["snarkjs"]["publicSignals"];
         let named = json!({"commitment": signals[0], "today": signals[1], "years": signals[2]});
         let claim = json!({"circuit": circuit, "proof": proof, "public_inputs": named});
         assert_eq!(body_of(200, client.post(VERIFY, &[], &claim))["valid"], is_valid);
@@ -268,7 +270,8 @@ fn a_dev_key_warns_in_its_contract_and_keeps_its_names_when_it_is_replaced() {
 #[test]
 fn a_thousand_public_signals_are_verified_and_their_contract_is_called_too_large() {
     const SIGNALS: usize = 1024;
-    let (folder, files) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let folder = tempfile::tempdir().unwrap();
+    let files = tempfile::tempdir().unwrap();
     let mut matrices: [Matrix; 3] = Default::default();
     matrices.iter_mut().for_each(|matrix| matrix.push([Term { wire: 1, coefficient: 0 }]));
     let mut one = [0; 32];
@@ -282,7 +285,8 @@ fn a_thousand_public_signals_are_verified_and_their_contract_is_called_too_large
         matrices,
         coefficients: vec![one],
     };
-    let (file, mut witness) = (files.path().join("wide.r1cs"), Vec::new());
+    let file = files.path().join("wide.r1cs");
+    let mut witness = Vec::new();
     r1cs.write(std::fs::File::create(&file).unwrap()).unwrap();
     Witness::new(Curve::Bn254, vec![one; SIGNALS + 2])
         .unwrap()
@@ -334,13 +338,13 @@ fn uploaded(client: &Client, headers: &[(&str, &str)], name: &str, curve: &str) 
 #[ignore = "is slow"]
 fn every_coordinator_and_the_gateway_know_a_circuit_once_it_is_acknowledged() {
     let lab = Lab::new();
-    let places = lab.places(3, "coordinator");
-    let (_coordinators, _gateway, client) = cluster(&lab, &places);
-    let _worker = lab.worker(&places);
+    let hosts = lab.hosts(3, "coordinator");
+    let (_coordinators, _gateway, client) = cluster(&lab, &hosts);
+    let _worker = lab.worker(&hosts);
     let token = format!("Bearer {}", std::fs::read_to_string(lab.path("token")).unwrap().trim());
     let admin = [("authorization", token.as_str())];
     let mut circuit = uploaded(&client, &admin, "", "bn128");
-    let members: Vec<Client> = places.iter().map(|place| place.client()).collect();
+    let members: Vec<Client> = hosts.iter().map(|host| host.client()).collect();
     for round in 0..6 {
         circuit["name"] = json!(format!("age:{round}"));
         let path = format!("/api/v1/circuits/age:{round}");

@@ -6,20 +6,20 @@ use super::*;
 
 fn settings_of(operator: &User, tenant: &str) -> Value {
     let list = operator.get("tenants").body;
-    let found = list["tenants"].as_array().unwrap().iter().find(|it| it["tenant"] == tenant);
+    let found = list["tenants"].as_array().unwrap().iter().find(|entry| entry["tenant"] == tenant);
     found.map(|tenant| json!([tenant["quota"], tenant["settings"]])).unwrap()
 }
 
-fn coordinator(lab: &Lab, places: &[Place], settings: &[(&str, String)]) -> (Process, User) {
-    let process = lab.coordinator_with(&places[0], &Entrance::Founds(places), settings);
-    lab.ready(&places[0]);
-    (process, User::operator(lab, &places[0].client()))
+fn coordinator(lab: &Lab, hosts: &[Host], settings: &[(&str, String)]) -> (Process, User) {
+    let process = lab.coordinator_with(&hosts[0], &JoinMode::Founds(hosts), settings);
+    lab.ready(&hosts[0]);
+    (process, User::operator(lab, &hosts[0].client()))
 }
 
 #[test]
 fn a_change_of_one_setting_or_quota_keeps_all_others() {
     let lab = Lab::new();
-    let (_coordinator, operator) = coordinator(&lab, &lab.places(1, "coordinator"), &[]);
+    let (_coordinator, operator) = coordinator(&lab, &lab.hosts(1, "coordinator"), &[]);
     let tenant = |words: &str| {
         let mut command = command(&operator.client, &["tenant"]);
         succeeded(command.args(words.split(' ')).arg("--token-file").arg(lab.path("token")))
@@ -49,7 +49,7 @@ fn a_change_of_one_setting_or_quota_keeps_all_others() {
 }
 
 /// Whether the coordinator names the shop's files to this worker, and whether it sends the key.
-fn gets_files(lab: &Lab, place: &Place, restricted: Option<&str>) -> [bool; 2] {
+fn gets_files(lab: &Lab, host: &Host, restricted: Option<&str>) -> [bool; 2] {
     let token = format!("Bearer {}", std::fs::read_to_string(lab.path("token")).unwrap().trim());
     let mut metadata = tonic::metadata::MetadataMap::new();
     metadata.insert("authorization", token.parse().unwrap());
@@ -63,7 +63,7 @@ fn gets_files(lab: &Lab, place: &Place, restricted: Option<&str>) -> [bool; 2] {
     files.metadata_mut().clone_from(&metadata);
     key.metadata_mut().clone_from(&metadata);
     tokio::runtime::Runtime::new().unwrap().block_on(async {
-        let address = format!("http://127.0.0.1:{}", place.grpc);
+        let address = format!("http://127.0.0.1:{}", host.grpc);
         let mut client = WorkerClient::connect(address).await.unwrap();
         let named = client.files(files).await.unwrap().into_inner();
         [!named.circuit.is_empty(), client.fetch_key(key).await.is_ok()]
@@ -74,11 +74,11 @@ fn gets_files(lab: &Lab, place: &Place, restricted: Option<&str>) -> [bool; 2] {
 #[ignore = "is slow"]
 fn a_dedicated_tenants_work_reaches_only_the_workers_that_name_it() {
     let lab = Lab::new();
-    let places = lab.places(1, "coordinator");
+    let hosts = lab.hosts(1, "coordinator");
     let settings = [("ZKPNET_CLUSTER__WORKER_WAIT", "0ms".to_owned())];
-    let (_coordinator, operator) = coordinator(&lab, &places, &settings);
+    let (_coordinator, operator) = coordinator(&lab, &hosts, &settings);
     let worker = |name: &str, tenants: &str| {
-        let process = lab.worker_with(name, &places, &[("ZKPNET_WORKER__TENANTS", tenants.into())]);
+        let process = lab.worker_with(name, &hosts, &[("ZKPNET_WORKER__TENANTS", tenants.into())]);
         poll_until("the worker", || {
             operator.get("workers").text.contains(&format!("\"{name}\"")).then_some(())
         });
@@ -109,8 +109,8 @@ fn a_dedicated_tenants_work_reaches_only_the_workers_that_name_it() {
         let task = shop.get(&format!("tasks/{task}?wait=10s")).body;
         (task["status"] == "completed").then(|| assert_eq!(task["worker_id"], "c-own"))
     });
-    for (asker, may) in [(None, false), (Some("b-other"), false), (Some("c-own"), true)] {
-        assert_eq!(gets_files(&lab, &places[0], asker), [may; 2], "{asker:?}");
+    for (requester, may) in [(None, false), (Some("b-other"), false), (Some("c-own"), true)] {
+        assert_eq!(gets_files(&lab, &hosts[0], requester), [may; 2], "{requester:?}");
     }
     let restriction =
         json!({"tenants": ["bank", "shpo"], "circuits": [], "missing_tenants": ["shpo"]});

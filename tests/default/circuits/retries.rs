@@ -10,7 +10,7 @@ fn a_retry_finds_its_task_after_the_circuit_was_replaced_or_removed() {
     let folder = tempfile::tempdir().unwrap();
     let node = DevNode::start(folder.path(), &[]);
     let client = &node.client;
-    let files = |curve| ["own.wasm", "circuit.zkey"].map(|it| age_check(curve, it));
+    let files = |curve| ["own.wasm", "circuit.zkey"].map(|name| age_check(curve, name));
     succeeded(&mut add_files(client, "pay", &files("bn128")));
     let inputs = read_json(&age_check("bn128", "input.json"));
     let requests = [
@@ -42,7 +42,10 @@ fn a_retry_finds_its_task_after_the_circuit_was_replaced_or_removed() {
     succeeded(add_files(client, "pay", &files("bls12381")).args(["--replace", "--yes"]));
     assert_eq!(send(true), tasks);
     let current = client.get("/api/v1/circuits/pay").unwrap().body["version"].take();
-    assert!(versions.iter().all(|it| it.is_string() && *it != current), "{versions:?}");
+    assert!(
+        versions.iter().all(|version| version.is_string() && *version != current),
+        "{versions:?}"
+    );
     // This version takes no JSON at all.
     succeeded(add_files(client, "pay", &files("bn128")[1..]).arg("--replace"));
     assert_eq!(send(true), tasks);

@@ -72,8 +72,8 @@ fn assert_audited_once(client: &Client, from: &Value, to: &Value) {
     assert!(entries[0]["request_id"].is_string(), "{entries}");
     for field in ["version", "verifying_key"] {
         let change = json!({"field": field, "from": from[field], "to": to[field]});
-        let has_it = |entry: &Value| entry["changes"].as_array().unwrap().contains(&change);
-        assert!(has_it(&entries[0]) && !has_it(&entries[1]), "{entries}");
+        let is_present = |entry: &Value| entry["changes"].as_array().unwrap().contains(&change);
+        assert!(is_present(&entries[0]) && !is_present(&entries[1]), "{entries}");
     }
 }
 
@@ -115,22 +115,22 @@ fn going_back_obeys_keys_require() {
 #[ignore = "is slow"]
 fn a_restored_backup_goes_back_through_a_gateway_and_proves() {
     let lab = Lab::new();
-    let places = lab.places(1, "coordinator");
-    let (coordinators, _gateway, client) = cluster(&lab, &places);
+    let hosts = lab.hosts(1, "coordinator");
+    let (coordinators, _gateway, client) = cluster(&lab, &hosts);
     let token = format!("--token-file {}", word(&lab.path("token")));
     says(&client, 0, &format!("circuit add square.r1cs honest.zkey {token}"), &[]);
     let first = shown(&client, "square");
     let other = format!("circuit add --name square --replace sum.r1cs sum-restored.zkey {token}");
     says(&client, 0, &other, &[]);
     let backup = lab.path("backup");
-    said_with(0, &lab.backup(&places[0], &backup));
+    said_with(0, &lab.backup(&hosts[0], &backup));
     drop(coordinators);
-    let places = [lab.place("coordinator-9", "restored")];
-    said_with(0, &lab.restore(&backup, &places[0]));
-    let _coordinator = lab.coordinator(&places[0], &Entrance::Has);
-    lab.ready(&places[0]);
-    let _worker = lab.worker(&places);
-    let (_gateway, client) = lab.gateway(&places, &[]);
+    let hosts = [lab.host("coordinator-9", "restored")];
+    said_with(0, &lab.restore(&backup, &hosts[0]));
+    let _coordinator = lab.coordinator(&hosts[0], &JoinMode::Has);
+    lab.ready(&hosts[0]);
+    let _worker = lab.worker(&hosts);
+    let (_gateway, client) = lab.gateway(&hosts, &[]);
     poll_until("the gateway", || client.get("/readyz").ok().filter(|ready| ready.status == 200));
     says(&client, 0, &format!("circuit rollback square {token}"), &[text(&first["version"])]);
     let task = proved(&client, &submit(&client, "square", &fixture("trust/square.wtns")));

@@ -10,11 +10,11 @@ fn ceremony(file: &str) -> PathBuf {
 #[test]
 fn only_a_ceremony_defers_the_check_and_only_the_owner_merges_values() {
     let lab = Lab::new();
-    let places = lab.places(1, "coordinator");
+    let hosts = lab.hosts(1, "coordinator");
     let settings = [("ZKPNET_TASKS__LEASE_DURATION", "10m".to_owned())];
-    let _coordinator = lab.coordinator_with(&places[0], &Entrance::Founds(&places), &settings);
-    lab.ready(&places[0]);
-    let client = places[0].client();
+    let _coordinator = lab.coordinator_with(&hosts[0], &JoinMode::Founds(&hosts), &settings);
+    lab.ready(&hosts[0]);
+    let client = hosts[0].client();
     let add = |name: &str, files: &[&str], options: &[&str]| {
         let mut add = command(&client, &["circuit", "add", "--name", name]);
         add.args(files.iter().map(|file| ceremony(file))).args(options);
@@ -37,7 +37,7 @@ fn only_a_ceremony_defers_the_check_and_only_the_owner_merges_values() {
     });
     let token = format!("Bearer {}", std::fs::read_to_string(lab.path("token")).unwrap().trim());
     work.metadata_mut().insert("authorization", token.parse().unwrap());
-    let connect = WorkerClient::connect(format!("http://127.0.0.1:{}", places[0].grpc));
+    let connect = WorkerClient::connect(format!("http://127.0.0.1:{}", hosts[0].grpc));
     let mut worker = runtime.block_on(connect).unwrap();
     let mut orders = runtime.block_on(worker.work(work)).unwrap().into_inner();
     let mut shortcuts = |name: &str| {

@@ -98,14 +98,17 @@ fn sindris_client_for_rust_is_understood_directly_and_through_a_gateway() {
     succeeded(&mut add(&node.client, "age-check", "bn128", Some(&key)));
     let coordinators = [("ZKPNET_GATEWAY__COORDINATORS", node.client.address().to_owned())];
     let (_gateway, gateway) = lab.gateway(&[], &coordinators);
-    poll_until("the gateway", || gateway.get("/readyz").ok().filter(|it| it.status == 200));
+    poll_until("the gateway", || {
+        gateway.get("/readyz").ok().filter(|response| response.status == 200)
+    });
     let input = std::fs::read_to_string(age_check("bn128", "input.json")).unwrap();
     let body = json!({"proof_input": input}).to_string();
     let compressed = |spaces: usize| {
         let padded = format!("{body}{}", " ".repeat(spaces));
         compress_to_vec(padded.as_bytes(), CompressionLevel::Fastest)
     };
-    let (right, too_large) = (compressed(100_000), compressed(2 << 20));
+    let right = compressed(100_000);
+    let too_large = compressed(2 << 20);
     for client in [&node.client, &gateway] {
         has_fields(&client.get("/api/v1/circuit/age-check/detail").unwrap().body, CIRCUIT_FIELDS);
         let team = client.get("/api/v1/team/me").unwrap().body;

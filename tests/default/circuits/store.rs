@@ -8,7 +8,7 @@ use sha2::{Digest as _, Sha256};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use zkpnet_circom::{Curve, Matrix, R1cs, Term, Witness};
-use zkpnet_test_support::lab::{Entrance, Lab, Place, proved};
+use zkpnet_test_support::lab::{Host, JoinMode, Lab, proved};
 use zkpnet_test_support::{Client, DevNode, Response, metric, poll_until, succeeded};
 
 const FILES: [&str; 4] = ["circuit.r1cs", "own.wasm", "circuit.sym", "circuit.zkey"];
@@ -138,7 +138,8 @@ fn a_tenants_large_inputs_are_bounded_and_the_refusal_names_the_setting() {
 fn the_only_copy_of_a_damaged_file_is_named_and_repaired_by_sending_it_again() {
     let folder = tempfile::tempdir().unwrap();
     let node = DevNode::start(folder.path(), &[]);
-    let (client, r1cs) = (&node.client, digest("circuit.r1cs"));
+    let client = &node.client;
+    let r1cs = digest("circuit.r1cs");
     succeeded(&mut add_age_check(client));
     flip_a_bit(&blobs(folder.path()).join(&r1cs));
     let refused = submit(client, &[], "");
@@ -156,32 +157,32 @@ fn the_only_copy_of_a_damaged_file_is_named_and_repaired_by_sending_it_again() {
 #[ignore = "is slow"]
 fn every_coordinator_fetches_files_that_were_deleted_or_damaged() {
     let lab = Lab::new();
-    let places = lab.places(3, "coordinator");
-    let (mut coordinators, _gateway, client) = cluster(&lab, &places);
+    let hosts = lab.hosts(3, "coordinator");
+    let (mut coordinators, _gateway, client) = cluster(&lab, &hosts);
     succeeded(add_age_check(&client).arg("--token-file").arg(lab.path("token")));
     let task = id(&submit(&client, &[], ""));
-    let is_whole = |place: &Place| {
+    let is_whole = |host: &Host| {
         let is_sound = |name: &String| {
-            let content = std::fs::read(blobs(&place.data).join(name)).unwrap_or_default();
+            let content = std::fs::read(blobs(&host.data).join(name)).unwrap_or_default();
             hex::encode(Sha256::digest(content)) == *name
         };
-        let names = names(&place.data);
+        let names = names(&host.data);
         (names.len() == FILES.len() + 1 && names.iter().all(is_sound)).then_some(())
     };
     let scrubs = [("ZKPNET_STORAGE__SCRUB_INTERVAL", "1s".to_owned())];
-    places.iter().for_each(|place| poll_until("all copies", || is_whole(place)));
-    for (place, process) in places.iter().zip(&mut coordinators) {
+    hosts.iter().for_each(|host| poll_until("all copies", || is_whole(host)));
+    for (host, process) in hosts.iter().zip(&mut coordinators) {
         process.take().unwrap().stop();
-        for (number, name) in names(&place.data).iter().enumerate() {
-            match blobs(&place.data).join(name) {
+        for (number, name) in names(&host.data).iter().enumerate() {
+            match blobs(&host.data).join(name) {
                 path if number % 2 == 0 => flip_a_bit(&path),
                 path => std::fs::remove_file(path).unwrap(),
             }
         }
-        *process = Some(lab.coordinator_with(place, &Entrance::Has, &scrubs));
-        poll_until("the copies to be whole again", || is_whole(place));
+        *process = Some(lab.coordinator_with(host, &JoinMode::Has, &scrubs));
+        poll_until("the copies to be whole again", || is_whole(host));
     }
-    let _worker = lab.worker(&places);
+    let _worker = lab.worker(&hosts);
     proved(&client, &task);
 }
 
@@ -193,8 +194,11 @@ fn wide_circuit(r1cs: &Path) -> Value {
     for (matrix, wire) in matrices.iter_mut().zip([2, 2, 1]) {
         matrix.push([Term { wire, coefficient: 0 }]);
     }
-    let (curve, one) = (Curve::Bn254, std::array::from_fn(|place| u8::from(place == 0)));
-    let (public_outputs, public_inputs, private_inputs) = (1, 0, 1);
+    let curve = Curve::Bn254;
+    let one = std::array::from_fn(|host| u8::from(host == 0));
+    let public_outputs = 1;
+    let public_inputs = 0;
+    let private_inputs = 1;
     let coefficients = vec![one];
     R1cs {
         curve,
@@ -217,13 +221,15 @@ fn wide_circuit(r1cs: &Path) -> Value {
 #[ignore = "needs ZKPNET_RELEASED"]
 fn with_release_a_cluster_with_queued_large_inputs_upgrades_one_member_at_a_time() {
     let lab = Lab::new();
-    let places = lab.places(3, "coordinator");
-    let founds = Entrance::Founds(&places);
+    let hosts = lab.hosts(3, "coordinator");
+    let founds = JoinMode::Founds(&hosts);
     let mut coordinators: Vec<_> =
-        places.iter().map(|it| Some(lab.coordinator_of(released(), it, &founds, &[]))).collect();
-    wait_until_healthy(&places[0]);
-    let (_gateway, client) = lab.gateway(&places, &[]);
-    poll_until("the gateway", || client.get("/readyz").ok().filter(|it| it.status == 200));
+        hosts.iter().map(|node| Some(lab.coordinator_of(released(), node, &founds, &[]))).collect();
+    wait_until_healthy(&hosts[0]);
+    let (_gateway, client) = lab.gateway(&hosts, &[]);
+    poll_until("the gateway", || {
+        client.get("/readyz").ok().filter(|response| response.status == 200)
+    });
     let request = wide_circuit(&lab.path("wide.r1cs"));
     let mut add = command(&client, &["circuit", "add", "--name", "wide", "--dev-key"]);
     succeeded(add.arg(lab.path("wide.r1cs")).arg("--token-file").arg(lab.path("token")));
@@ -233,26 +239,26 @@ fn with_release_a_cluster_with_queued_large_inputs_upgrades_one_member_at_a_time
         let taken = || sent().filter(|response| response.status == 202);
         tasks.extend([(); 2].map(|()| id(&poll_until("a submission to be taken", taken))));
     };
-    for (place, process) in places.iter().zip(&mut coordinators) {
+    for (host, process) in hosts.iter().zip(&mut coordinators) {
         submit_two();
         process.take().unwrap().stop();
         // This member misses the next two inputs.
         submit_two();
-        *process = Some(lab.coordinator(place, &Entrance::Has));
-        lab.ready(place);
-        wait_until_healthy(place);
+        *process = Some(lab.coordinator(host, &JoinMode::Has));
+        lab.ready(host);
+        wait_until_healthy(host);
     }
     submit_two();
     // The circuit has its constraints and a key.
     let count = 2 + tasks.len();
-    let all_have = |count: usize| places.iter().all(|it| names(&it.data).len() == count);
+    let all_have = |count: usize| hosts.iter().all(|node| names(&node.data).len() == count);
     poll_until("every member to have every file", || all_have(count).then_some(()));
     poll_until("the inputs to be noted", || {
-        let usage = places.iter().find_map(|it| it.client().get("/api/v1/usage").ok())?;
+        let usage = hosts.iter().find_map(|node| node.client().get("/api/v1/usage").ok())?;
         let bytes = usage.body["stored_bytes"].as_u64()?;
         (bytes > (tasks.len() as u64) << 17).then_some(())
     });
-    let _worker = lab.worker_of(released(), "old-worker", &places, &[]);
+    let _worker = lab.worker_of(released(), "old-worker", &hosts, &[]);
     let ended: Vec<Value> = tasks.iter().map(|task| proved(&client, task)).collect();
     assert_eq!(ended.len(), 14);
     poll_until("the inputs to go", || all_have(2).then_some(()));

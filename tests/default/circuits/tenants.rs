@@ -4,7 +4,7 @@ use super::{add, age_check, cluster, command};
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 use zkpnet_test_support::Bounded as _;
-use zkpnet_test_support::lab::{Entrance, Lab, Place};
+use zkpnet_test_support::lab::{Host, JoinMode, Lab};
 use zkpnet_test_support::{Client, Response, poll_until, said_with, succeeded};
 
 /// A sender of requests to one node.
@@ -50,7 +50,9 @@ impl User {
             self.send("POST", "tenants", &json!({"name": name}));
             let list = self.get("tenants").body;
             let mut tenants = list["tenants"].as_array()?.iter();
-            tenants.find(|it| it["tenant"] == name).map(|it| it["number"].as_u64().unwrap_or(0))
+            tenants
+                .find(|tenant| tenant["tenant"] == name)
+                .map(|tenant| tenant["number"].as_u64().unwrap_or(0))
         })
     }
 
@@ -82,12 +84,12 @@ impl User {
     }
 }
 
-fn follower(places: &[Place]) -> Client {
+fn follower(hosts: &[Host]) -> Client {
     poll_until("a follower", || {
         let is_follower = |client: &Client| {
-            client.get("/health").is_ok_and(|it| it.body["raft"]["is_leader"] == false)
+            client.get("/health").is_ok_and(|health| health.body["raft"]["is_leader"] == false)
         };
-        places.iter().map(Place::client).find(is_follower)
+        hosts.iter().map(Host::client).find(is_follower)
     })
 }
 
@@ -95,8 +97,8 @@ fn follower(places: &[Place]) -> Client {
 #[ignore = "is slow"]
 fn a_deleted_tenant_leaves_nothing_and_its_number_is_never_used_again() {
     let lab = Lab::new();
-    let places = lab.places(3, "coordinator");
-    let (coordinators, _gateway, gateway) = cluster(&lab, &places);
+    let hosts = lab.hosts(3, "coordinator");
+    let (coordinators, _gateway, gateway) = cluster(&lab, &hosts);
     let operator = User::operator(&lab, &gateway);
     assert_eq!(operator.add_tenant("shop"), 1);
     let old = operator.admin_of("shop");
@@ -107,8 +109,11 @@ fn a_deleted_tenant_leaves_nothing_and_its_number_is_never_used_again() {
     // A new cluster deletes no file of a circuit on its first day, so this asks what is needed.
     let all_need = |files: u32| {
         let sample = format!("zkpnet_files{{state=\"needed\"}} {files}");
-        let has_it = |text: String| text.lines().any(|line| line == sample);
-        places.iter().all(|it| has_it(it.client().get("/metrics").unwrap().text)).then_some(())
+        let is_present = |text: String| text.lines().any(|line| line == sample);
+        hosts
+            .iter()
+            .all(|node| is_present(node.client().get("/metrics").unwrap().text))
+            .then_some(())
     };
     poll_until("the circuit's four files", || all_need(4));
 
@@ -121,11 +126,11 @@ fn a_deleted_tenant_leaves_nothing_and_its_number_is_never_used_again() {
         assert_eq!(response.status, status, "{path}: {}", response.text);
     }
     // The second command is a retry.
-    for client in [&gateway, &follower(&places)] {
+    for client in [&gateway, &follower(&hosts)] {
         let said = operator.at(client).run(0, &["tenant", "delete", "shop", "--cancel-tasks"]);
         assert!(said.contains("shop deleted; its number 1 is not used again"), "{said}");
     }
-    for client in places.iter().map(Place::client).chain([gateway.clone()]) {
+    for client in hosts.iter().map(Host::client).chain([gateway.clone()]) {
         poll_until("the key to end", || (old.at(&client).get("tasks").status == 401).then_some(()));
     }
     poll_until("the files to be released", || all_need(0));
@@ -146,14 +151,14 @@ fn a_deleted_tenant_leaves_nothing_and_its_number_is_never_used_again() {
     operator.run(0, &["tenant", "delete", "shop", "--cancel-tasks"]);
 
     let backup = lab.path("backup");
-    poll_until("a backup", || lab.backup(&places[0], &backup).status.success().then_some(()));
+    poll_until("a backup", || lab.backup(&hosts[0], &backup).status.success().then_some(()));
     drop(coordinators);
-    let place = lab.place("coordinator-9", "restored");
-    said_with(0, &lab.restore(&backup, &place));
+    let host = lab.host("coordinator-9", "restored");
+    said_with(0, &lab.restore(&backup, &host));
     for number in [3, 4] {
-        let _coordinator = lab.coordinator(&place, &Entrance::Has);
-        lab.ready(&place);
-        let operator = operator.at(&place.client());
+        let _coordinator = lab.coordinator(&host, &JoinMode::Has);
+        lab.ready(&host);
+        let operator = operator.at(&host.client());
         assert_eq!(operator.add_tenant("shop"), number);
         operator.run(0, &["tenant", "delete", "shop"]);
     }
@@ -163,13 +168,13 @@ fn a_deleted_tenant_leaves_nothing_and_its_number_is_never_used_again() {
 #[ignore = "is slow"]
 fn a_tenant_changes_its_circuits_at_a_follower_and_through_the_gateway() {
     let lab = Lab::new();
-    let places = lab.places(3, "coordinator");
-    let (_coordinators, _gateway, gateway) = cluster(&lab, &places);
+    let hosts = lab.hosts(3, "coordinator");
+    let (_coordinators, _gateway, gateway) = cluster(&lab, &hosts);
     let operator = User::operator(&lab, &gateway);
     operator.add_tenant("shop");
     let admin = operator.admin_of("shop");
     let zkey = age_check("bn128", "circuit.zkey");
-    for client in [&gateway, &follower(&places)] {
+    for client in [&gateway, &follower(&hosts)] {
         let admin = admin.at(client);
         admin.add_circuit(false);
         admin.run(0, &["circuit", "replace-key", "age", "--zkey", zkey.to_str().unwrap()]);
@@ -187,17 +192,17 @@ fn a_tenant_changes_its_circuits_at_a_follower_and_through_the_gateway() {
 #[ignore = "is slow"]
 fn a_follower_refuses_a_task_before_it_checks_the_inputs() {
     let lab = Lab::new();
-    let places = lab.places(3, "coordinator");
-    let (_coordinators, _gateway, gateway) = cluster(&lab, &places);
+    let hosts = lab.hosts(3, "coordinator");
+    let (_coordinators, _gateway, gateway) = cluster(&lab, &hosts);
     let operator = User::operator(&lab, &gateway);
     operator.add_circuit(true);
     let wrong = json!({"inputs": {"no_such_input": 1}});
     assert_eq!(operator.send("POST", "circuits/age/prove", &wrong).status, 422);
     // The leader can change between finding a follower and asking it.
     poll_until("a follower's refusal", || {
-        let answer =
-            operator.at(&follower(&places)).send_once("POST", "circuits/age/prove", &wrong);
-        (answer.status == 503 && answer.text.contains("no_leader")).then_some(())
+        let response =
+            operator.at(&follower(&hosts)).send_once("POST", "circuits/age/prove", &wrong);
+        (response.status == 503 && response.text.contains("no_leader")).then_some(())
     });
 }
 
@@ -205,12 +210,13 @@ fn a_follower_refuses_a_task_before_it_checks_the_inputs() {
 #[ignore = "is slow"]
 fn a_follower_knows_a_tenant_its_quota_and_its_keys_once_they_are_acknowledged() {
     let lab = Lab::new();
-    let places = lab.places(3, "coordinator");
-    let (_coordinators, _gateway, gateway) = cluster(&lab, &places);
+    let hosts = lab.hosts(3, "coordinator");
+    let (_coordinators, _gateway, gateway) = cluster(&lab, &hosts);
     let operator = User::operator(&lab, &gateway);
     operator.add_tenant("shop");
-    let follower = follower(&places);
-    let (admin, near) = (operator.admin_of("shop").at(&follower), operator.at(&follower));
+    let follower = follower(&hosts);
+    let admin = operator.admin_of("shop").at(&follower);
+    let near = operator.at(&follower);
     // A follower that answers from its own copy is behind in some of the rounds.
     for round in 0..60 {
         let quota = json!({"open_tasks_max": round});

@@ -20,7 +20,9 @@ fn scripted(respond: impl Fn(&str) -> (u16, String, String) + Send + 'static) ->
             let lines = stream.by_ref().lines().map(Result::unwrap);
             let head: Vec<_> = lines.take_while(|line| !line.is_empty()).collect();
             let length = head.iter().find_map(|line| line.strip_prefix("content-length: "));
-            stream.read_exact(&mut vec![0; length.map_or(0, |it| it.parse().unwrap())]).unwrap();
+            stream
+                .read_exact(&mut vec![0; length.map_or(0, |length| length.parse().unwrap())])
+                .unwrap();
             let (status, headers, body) = respond(&head[0]);
             let head =
                 format!("HTTP/1.1 {status} X\r\ncontent-length: {}\r\n{headers}", body.len());
@@ -47,12 +49,14 @@ fn a_lack_of_room_ends_an_upload_at_once_with_its_reason() {
 
 #[test]
 fn an_upload_that_the_service_discards_begins_again_a_limited_number_of_times() {
-    const PIECE: usize = 4 << 20;
+    const CHUNK: usize = 4 << 20;
     let folder = tempfile::tempdir().unwrap();
     // Each case names the piece that is refused first, and the one that is refused from then on. If
     // that is the last piece, the cause may be a wrong digest.
-    for (pieces, [first, later], tries) in [(2, [2, 2], 2), (3, [2, 2], 9), (3, [3, 2], 9)] {
-        let (stored, bad, (refused, refusals)) = (Cell::new(0), Cell::new(first), mpsc::channel());
+    for (chunks, [first, later], tries) in [(2, [2, 2], 2), (3, [2, 2], 9), (3, [3, 2], 9)] {
+        let stored = Cell::new(0);
+        let bad = Cell::new(first);
+        let (refused, refusals) = mpsc::channel();
         let client = scripted(move |request| {
             stored.set(stored.get() + usize::from(request.starts_with("PUT")));
             if stored.get() == bad.get() {
@@ -62,11 +66,11 @@ fn an_upload_that_the_service_discards_begins_again_a_limited_number_of_times() 
                 let problem = json!({"code": "invalid_request", "detail": "discarded"});
                 return (400, String::new(), problem.to_string());
             }
-            let received = stored.get() * PIECE;
+            let received = stored.get() * CHUNK;
             (200, String::new(), json!({"received": received, "complete": false}).to_string())
         });
         let mut key = std::fs::read(age_check("bn128", "circuit.zkey")).unwrap();
-        key.resize((pieces - 1) * PIECE + 1, 0);
+        key.resize((chunks - 1) * CHUNK + 1, 0);
         let path = folder.path().join("large.zkey");
         std::fs::write(&path, key).unwrap();
         let said = said(&add_files(&client, "a", &[path]).bounded_output().unwrap());
@@ -83,7 +87,8 @@ fn deposed_at(method: &'static str, leader: &Client) -> Client {
 
 fn deposed_in(cluster: Value, method: &'static str, leader: &Client) -> Client {
     let members = json!([{"name": "next", "http_address": leader.address()}]);
-    let (leader, is_deposed) = (leader.clone(), Cell::new(false));
+    let leader = leader.clone();
+    let is_deposed = Cell::new(false);
     scripted(move |request| {
         is_deposed.set(is_deposed.get() || request.starts_with(method));
         let (status, body) = match request.split(' ').nth(1).unwrap() {
@@ -145,7 +150,8 @@ fn a_task_that_a_follower_refuses_is_told_where_the_leader_is_found() {
 fn a_failure_of_the_disk_is_named_and_not_blamed_on_the_file() {
     let folder = tempfile::tempdir().unwrap();
     let node = DevNode::start(folder.path(), &[]);
-    let (client, store) = (&node.client, folder.path().join("keys/circuits"));
+    let client = &node.client;
+    let store = folder.path().join("keys/circuits");
     assert!(store.join(upload(client, b"any file")).exists());
     // No file can be renamed to the name of a folder.
     let zkey = age_check("bn128", "circuit.zkey");
@@ -164,8 +170,8 @@ fn a_download_is_compared_with_its_digest() {
     let r1cs = age_check("bn128", "circuit.r1cs");
     let digest = hex::encode(Sha256::digest(std::fs::read(&r1cs).unwrap()));
     succeeded(&mut add_files(&node.client, "a", &[r1cs, age_check("bn128", "circuit.zkey")]));
-    let piece = node.client.get("/api/v1/circuits/a/files/r1cs?offset=9").unwrap();
-    assert_eq!(piece.header("etag"), Some(&*format!("\"{digest}\"")));
+    let chunk = node.client.get("/api/v1/circuits/a/files/r1cs?offset=9").unwrap();
+    assert_eq!(chunk.header("etag"), Some(&*format!("\"{digest}\"")));
 
     let tag = format!("etag: \"{digest}\"\r\n");
     let client = scripted(move |_| (200, tag.clone(), "{}".to_owned()));

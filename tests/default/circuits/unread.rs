@@ -53,12 +53,12 @@ fn unread_proofs_refuse_new_tasks_until_they_are_deleted_read_or_delivered() {
 #[ignore = "is slow"]
 fn a_follower_reports_its_reads_and_a_deleted_task_takes_its_large_input_along() {
     let lab = Lab::new();
-    let places = lab.places(3, "coordinator");
+    let hosts = lab.hosts(3, "coordinator");
     let settings = ONE_RESULT.map(|(name, value)| (name, value.to_owned()));
-    let start = |place| lab.coordinator_with(place, &Entrance::Founds(&places), &settings);
-    let _coordinators: Vec<_> = places.iter().map(start).collect();
-    places.iter().for_each(|place| lab.ready(place));
-    let (_gateway, client) = lab.gateway(&places, &[]);
+    let start = |host| lab.coordinator_with(host, &JoinMode::Founds(&hosts), &settings);
+    let _coordinators: Vec<_> = hosts.iter().map(start).collect();
+    hosts.iter().for_each(|host| lab.ready(host));
+    let (_gateway, client) = lab.gateway(&hosts, &[]);
     poll_until("the gateway", || client.get("/readyz").ok().filter(|ready| ready.status == 200));
     let mut add = add(&client, "age", "bn128", Some(&age_check("bn128", "circuit.zkey")));
     succeeded(add.arg("--token-file").arg(lab.path("token")));
@@ -70,19 +70,19 @@ fn a_follower_reports_its_reads_and_a_deleted_task_takes_its_large_input_along()
     let path = sent.header("location").unwrap();
     let delete = || client.send("DELETE", path, &[], b"").unwrap();
     assert_eq!(delete().problem_code(), "task_not_finished");
-    let has_input = |place: &Place| {
-        let files = witnesses::files(&place.data);
+    let has_input = |host: &Host| {
+        let files = witnesses::files(&host.data);
         files.iter().any(|(_, content)| content.starts_with(b"zkpnet input"))
     };
     assert_eq!(ended(&client, sent.body["task_id"].as_str().unwrap())["status"], "failed");
-    assert!(places.iter().any(has_input));
+    assert!(hosts.iter().any(has_input));
     assert_eq!(delete().status, 204);
-    poll_until("the input to go", || (!places.iter().any(has_input)).then_some(()));
+    poll_until("the input to go", || (!hosts.iter().any(has_input)).then_some(()));
 
-    let _worker = lab.worker(&places);
-    let leader = leader_of(&places);
-    let path = unread(&places[leader].client());
+    let _worker = lab.worker(&hosts);
+    let leader = leader_of(&hosts);
+    let path = unread(&hosts[leader].client());
     assert_eq!(send(&client).problem_code(), "results_unread");
-    assert_eq!(places[(leader + 1) % 3].client().get(&path).unwrap().body["status"], "completed");
+    assert_eq!(hosts[(leader + 1) % 3].client().get(&path).unwrap().body["status"], "completed");
     accepted(&client);
 }

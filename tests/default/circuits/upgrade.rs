@@ -10,10 +10,10 @@ pub(super) fn released() -> Command {
     Command::new(std::env::var_os("ZKPNET_RELEASED").unwrap())
 }
 
-pub(super) fn wait_until_healthy(place: &Place) {
+pub(super) fn wait_until_healthy(host: &Host) {
     let mut wait = zkpnet();
     wait.args(["cluster", "wait", "--healthy", "--stable-for", "1s", "--timeout", "2m"]);
-    said_with(0, &wait.args(["--server", &place.server()]).bounded_output().unwrap());
+    said_with(0, &wait.args(["--server", &host.server()]).bounded_output().unwrap());
 }
 
 /// Repeats a submission until it is acknowledged. Its number is its idempotency key.
@@ -33,17 +33,21 @@ fn submit(client: &Client, number: usize) -> String {
 #[ignore = "needs ZKPNET_RELEASED"]
 fn with_release_an_upgrade_under_load_loses_no_task() {
     let lab = Lab::new();
-    let (places, token) = (lab.places(3, "coordinator"), lab.path("token"));
-    let start = |place| lab.coordinator_of(released(), place, &Entrance::Founds(&places), &[]);
-    let old: Vec<Process> = places.iter().map(start).collect();
-    wait_until_healthy(&places[0]);
-    let (old_worker, _) = lab.worker_of(released(), "old-worker", &places, &[]);
-    let (_gateway, client) = lab.gateway(&places, &[]);
-    poll_until("the gateway", || client.get("/readyz").ok().filter(|it| it.status == 200));
-    let files = ["own.wasm", "circuit.zkey", "circuit.r1cs"].map(|it| age_check("bn128", it));
+    let hosts = lab.hosts(3, "coordinator");
+    let token = lab.path("token");
+    let start = |host| lab.coordinator_of(released(), host, &JoinMode::Founds(&hosts), &[]);
+    let old: Vec<Process> = hosts.iter().map(start).collect();
+    wait_until_healthy(&hosts[0]);
+    let (old_worker, _) = lab.worker_of(released(), "old-worker", &hosts, &[]);
+    let (_gateway, client) = lab.gateway(&hosts, &[]);
+    poll_until("the gateway", || {
+        client.get("/readyz").ok().filter(|response| response.status == 200)
+    });
+    let files = ["own.wasm", "circuit.zkey", "circuit.r1cs"].map(|name| age_check("bn128", name));
     succeeded(add_files(&client, "age", &files).arg("--token-file").arg(&token));
 
-    let (tasks, is_over) = (Mutex::new(Vec::<String>::new()), AtomicBool::new(false));
+    let tasks = Mutex::new(Vec::<String>::new());
+    let is_over = AtomicBool::new(false);
     let count = || tasks.lock().unwrap().len();
     let see_progress = || {
         let next = count() + 3;
@@ -60,13 +64,13 @@ fn with_release_an_upgrade_under_load_loses_no_task() {
             }
         });
         let mut new = Vec::new();
-        for (place, process) in places.iter().zip(old) {
+        for (host, process) in hosts.iter().zip(old) {
             see_progress();
             process.stop();
             see_progress();
-            new.push(lab.coordinator(place, &Entrance::Has));
-            lab.ready(place);
-            wait_until_healthy(place);
+            new.push(lab.coordinator(host, &JoinMode::Has));
+            lab.ready(host);
+            wait_until_healthy(host);
         }
         let arguments = ["circuit", "add", "--name", "age", "--check-inputs", "worker"];
         poll_until("the new choice", || {
@@ -80,7 +84,7 @@ fn with_release_an_upgrade_under_load_loses_no_task() {
         });
         let by_old_worker = see_progress();
         assert_eq!(by_old_worker["outputs_checked"], false, "{by_old_worker}");
-        new.push(lab.worker(&places));
+        new.push(lab.worker(&hosts));
         old_worker.stop();
         see_progress();
         is_over.store(true, Ordering::SeqCst);
@@ -101,18 +105,19 @@ fn with_release_an_upgrade_under_load_loses_no_task() {
 #[ignore = "needs ZKPNET_RELEASED"]
 fn with_release_a_cluster_goes_back_with_all_its_tasks_until_the_rules_are_raised() {
     let lab = Lab::new();
-    let (places, token) = (lab.places(3, "coordinator"), lab.path("token"));
+    let hosts = lab.hosts(3, "coordinator");
+    let token = lab.path("token");
     let held = [("ZKPNET_RAFT__LEDGER_RULES_MAX", "9".to_owned())];
-    let start = |place| lab.coordinator_with(place, &Entrance::Founds(&places), &held);
-    let new: Vec<Process> = places.iter().map(start).collect();
-    wait_until_healthy(&places[0]);
-    let (_gateway, client) = lab.gateway(&places, &[]);
+    let start = |host| lab.coordinator_with(host, &JoinMode::Founds(&hosts), &held);
+    let new: Vec<Process> = hosts.iter().map(start).collect();
+    wait_until_healthy(&hosts[0]);
+    let (_gateway, client) = lab.gateway(&hosts, &[]);
     poll_until("the gateway", || client.get("/readyz").ok().filter(|ready| ready.status == 200));
     let files = ["own.wasm", "circuit.zkey", "circuit.r1cs"].map(|name| age_check("bn128", name));
     succeeded(add_files(&client, "age", &files).arg("--token-file").arg(&token));
     let inputs = read_json(&age_check("bn128", "input.json"));
     let accepted = |path: &str, body: Value| {
-        let send = || client.post(path, &[], &body).ok().filter(|answer| answer.status == 202);
+        let send = || client.post(path, &[], &body).ok().filter(|response| response.status == 202);
         poll_until("an acknowledgement", send).body["task_id"].as_str().unwrap().to_owned()
     };
     let of_age = |more: (&str, Value)| {
@@ -120,21 +125,21 @@ fn with_release_a_cluster_goes_back_with_all_its_tasks_until_the_rules_are_raise
     };
     let of_tree = || accepted("/api/v1/tasks/merkle", json!({"leaves": ["0x1"], "leaf_index": 0}));
     // The new leader makes the tree's key.
-    let worker = lab.worker(&places);
+    let worker = lab.worker(&hosts);
     let mut tasks = vec![of_tree(), of_age(("keep_inputs", json!(false)))];
     tasks.iter().for_each(|task| drop(proved(&client, task)));
     worker.stop();
     let lost = of_age(("keep_inputs", json!(false)));
 
     let mut old = Vec::new();
-    for (place, process) in places.iter().zip(new) {
+    for (host, process) in hosts.iter().zip(new) {
         tasks.extend([of_tree(), of_age(("meta", json!({"order": "4711"})))]);
         process.kill();
-        old.push(lab.coordinator_of(released(), place, &Entrance::Has, &[]));
-        lab.ready(place);
-        lab.has_three_voters(place);
+        old.push(lab.coordinator_of(released(), host, &JoinMode::Has, &[]));
+        lab.ready(host);
+        lab.has_three_voters(host);
     }
-    let _worker = lab.worker_of(released(), "old-worker", &places, &[]);
+    let _worker = lab.worker_of(released(), "old-worker", &hosts, &[]);
     let shown: Vec<Value> = tasks.iter().map(|task| proved(&client, task)).collect();
     assert_eq!(
         (&shown[1]["keep_inputs"], &shown[3]["meta"]["order"]),

@@ -30,7 +30,8 @@ fn version_of(client: &Client, task: &str) -> usize {
         assert_ne!(task["status"], "failed", "{task}");
         (task["status"] == "completed").then_some(task)
     });
-    let (key, proof) = (&task["verifying_key"], &task["proof"]);
+    let key = &task["verifying_key"];
+    let proof = &task["proof"];
     let body =
         json!({"circuit": key, "proof": proof, "public_inputs": task["snarkjs"]["publicSignals"]});
     assert_eq!(client.post("/api/v1/proofs/verify", &[], &body).unwrap().body["valid"], true);
@@ -74,32 +75,32 @@ fn a_name_moves_under_traffic_and_every_task_keeps_its_version() {
 #[ignore = "is slow"]
 fn open_tasks_of_a_former_version_are_in_a_backup_with_their_files() {
     let lab = Lab::new();
-    let places = lab.places(1, "coordinator");
-    let (coordinators, _gateway, client) = cluster(&lab, &places);
+    let hosts = lab.hosts(1, "coordinator");
+    let (coordinators, _gateway, client) = cluster(&lab, &hosts);
     let tasks = [0, 1].map(|number| {
         let mut add = add_files(&client, "login", &version(number));
         succeeded(add.arg("--replace").arg("--token-file").arg(lab.path("token")));
         submit(&client)
     });
     let backup = lab.path("backup");
-    said_with(0, &lab.backup(&places[0], &backup));
+    said_with(0, &lab.backup(&hosts[0], &backup));
     drop(coordinators);
-    let place = lab.place("coordinator-9", "restored");
-    said_with(0, &lab.restore(&backup, &place));
-    let _coordinator = lab.coordinator(&place, &Entrance::Has);
-    lab.ready(&place);
-    let _worker = lab.worker(std::slice::from_ref(&place));
-    assert_eq!(tasks.map(|task| version_of(&place.client(), &task)), [0, 1]);
+    let host = lab.host("coordinator-9", "restored");
+    said_with(0, &lab.restore(&backup, &host));
+    let _coordinator = lab.coordinator(&host, &JoinMode::Has);
+    lab.ready(&host);
+    let _worker = lab.worker(std::slice::from_ref(&host));
+    assert_eq!(tasks.map(|task| version_of(&host.client(), &task)), [0, 1]);
 }
 
 #[test]
 #[ignore = "needs the program of the last release"]
 fn an_old_worker_proves_every_version_with_release() {
     let lab = Lab::new();
-    let places = lab.places(1, "coordinator");
-    let (_coordinators, _gateway, client) = cluster(&lab, &places);
+    let hosts = lab.hosts(1, "coordinator");
+    let (_coordinators, _gateway, client) = cluster(&lab, &hosts);
     let released = PathBuf::from(std::env::var_os("ZKPNET_RELEASED").unwrap());
-    let _old = lab.worker_of(Command::new(released), "old", &places, &[]);
+    let _old = lab.worker_of(Command::new(released), "old", &hosts, &[]);
     let replace = |number| {
         let mut add = add_files(&client, "login", &version(number));
         succeeded(add.arg("--replace").arg("--token-file").arg(lab.path("token")));

@@ -11,7 +11,7 @@ use zkpnet_ledger::Digest;
 use zkpnet_sealing::InputFile;
 use zkpnet_test_support::Bounded as _;
 use zkpnet_test_support::http::{Response, Seen};
-use zkpnet_test_support::lab::{Entrance, Lab, proved};
+use zkpnet_test_support::lab::{JoinMode, Lab, proved};
 use zkpnet_test_support::system::read_locked;
 use zkpnet_test_support::{Client, DevNode, LIMIT, occurs_in, poll_until, said_with, succeeded};
 
@@ -23,7 +23,7 @@ const CANARY: [u8; 32] = *b"the canary of a secret witness!\0";
 const PATH: &str = "/api/v1/circuits/wide/prove";
 
 fn number(value: u8) -> [u8; 32] {
-    std::array::from_fn(|place| if place == 0 { value } else { 0 })
+    std::array::from_fn(|host| if host == 0 { value } else { 0 })
 }
 
 /// Adds a circuit whose wire 2 is the square root of `factor` times its output.
@@ -41,7 +41,8 @@ fn add_wide(client: &Client, folder: &Path, factor: u8, more: &[&str]) {
         matrices: [a, b, c],
         coefficients: vec![number(1), number(factor)],
     };
-    let (mut content, path) = (Cursor::new(Vec::new()), folder.join("wide.r1cs"));
+    let mut content = Cursor::new(Vec::new());
+    let path = folder.join("wide.r1cs");
     r1cs.write(&mut content).unwrap();
     std::fs::write(&path, content.into_inner()).unwrap();
     succeeded(
@@ -105,25 +106,28 @@ fn stored(folder: &Path) -> usize {
 #[ignore = "is slow"]
 fn a_streamed_witness_is_stored_once_and_encrypted_and_is_proved_through_a_gateway() {
     let lab = Lab::new();
-    let places = lab.places(3, "coordinator");
+    let hosts = lab.hosts(3, "coordinator");
     let limit = (BODY_LIMIT.0, BODY_LIMIT.1.to_owned());
     let settings = [limit.clone(), ("ZKPNET_TASKS__TENANT_INPUT_BYTES_MAX", "1MiB".to_owned())];
-    let start = |place| lab.coordinator_with(place, &Entrance::Founds(&places), &settings);
-    let _coordinators: Vec<_> = places.iter().map(start).collect();
-    places.iter().for_each(|place| lab.ready(place));
-    let (_gateway, client) = lab.gateway(&places, &[limit]);
-    poll_until("the gateway", || client.get("/readyz").ok().filter(|it| it.status == 200));
+    let start = |host| lab.coordinator_with(host, &JoinMode::Founds(&hosts), &settings);
+    let _coordinators: Vec<_> = hosts.iter().map(start).collect();
+    hosts.iter().for_each(|host| lab.ready(host));
+    let (_gateway, client) = lab.gateway(&hosts, &[limit]);
+    poll_until("the gateway", || {
+        client.get("/readyz").ok().filter(|response| response.status == 200)
+    });
     let token = lab.path("token");
     add_wide(&client, token.parent().unwrap(), 1, &["--token-file", token.to_str().unwrap()]);
 
     let path = format!("{PATH}?priority=high&summary=two%20words&meta.order=4711&max_attempts=9");
     let submit = |key: &str, body: &[u8]| {
         poll_until("a leader", || {
-            Some(send(&client, &path, key, body)).filter(|it| it.status != 503)
+            Some(send(&client, &path, key, body)).filter(|response| response.status != 503)
         })
     };
     let first = accepted(&submit("a", &witness(9, 3)));
-    let (again, other) = (submit("a", &witness(9, 3)), submit("b", &witness(4, 2)));
+    let again = submit("a", &witness(9, 3));
+    let other = submit("b", &witness(4, 2));
     assert!(accepted(&again) == first && accepted(&other) != first);
     let replayed = [&again, &other].map(|response| response.header("idempotent-replayed"));
     assert_eq!(replayed, [Some("true"), None]);
@@ -136,14 +140,14 @@ fn a_streamed_witness_is_stored_once_and_encrypted_and_is_proved_through_a_gatew
     let mut other_secret = witness(9, 3);
     other_secret[bytes - 2] ^= 1;
     assert_eq!(submit("a", &other_secret).problem_code(), "idempotency_conflict");
-    for place in &places {
-        poll_until("two files", || (stored(&place.data) == 2).then_some(()));
-        for (path, content) in files(&place.data) {
+    for host in &hosts {
+        poll_until("two files", || (stored(&host.data) == 2).then_some(()));
+        for (path, content) in files(&host.data) {
             assert!(!occurs_in(b"canary of a secret", &content), "{}", path.display());
         }
     }
 
-    let _worker = lab.worker(&places);
+    let _worker = lab.worker(&hosts);
     let ended = proved(&client, &first);
     assert_eq!(ended["snarkjs"]["publicSignals"], json!(["9"]));
     assert_eq!((&ended["priority"], &ended["summary"]), (&json!("high"), &json!("two words")));
@@ -158,14 +162,15 @@ fn a_streamed_witness_is_stored_once_and_encrypted_and_is_proved_through_a_gatew
 #[test]
 #[ignore = "is slow"]
 fn a_wrong_or_incomplete_witness_is_refused_with_the_reason_and_leaves_no_file() {
-    let (data, folder) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let data = tempfile::tempdir().unwrap();
+    let folder = tempfile::tempdir().unwrap();
     let node = DevNode::start(data.path(), &[BODY_LIMIT]);
     let client = &node.client;
     add_wide(client, folder.path(), 1, &[]);
     let good = witness(9, 3);
-    let changed = |place: usize| {
+    let changed = |host: usize| {
         let mut body = good.clone();
-        body[place] ^= 0x80;
+        body[host] ^= 0x80;
         body
     };
     for (body, reason) in [
@@ -225,7 +230,8 @@ fn a_wrong_or_incomplete_witness_is_refused_with_the_reason_and_leaves_no_file()
 #[test]
 #[ignore = "is slow"]
 fn the_time_limit_of_requests_ends_a_stalled_upload_and_not_a_steady_one() {
-    let (data, folder) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let data = tempfile::tempdir().unwrap();
+    let folder = tempfile::tempdir().unwrap();
     let node = DevNode::start(data.path(), &[]);
     add_wide(&node.client, folder.path(), 1, &[]);
     node.kill();
@@ -235,9 +241,9 @@ fn the_time_limit_of_requests_ends_a_stalled_upload_and_not_a_steady_one() {
         [(); 2].map(|()| announce(&node.client, &of_length(body.len())));
     stalled.write_all(&body[..body.len() / 2]).unwrap();
     // This takes 13 seconds, which is more than the limit and its grace.
-    for piece in body.chunks(8 << 10) {
+    for chunk in body.chunks(8 << 10) {
         std::thread::sleep(std::time::Duration::from_millis(250));
-        steady.write_all(piece).unwrap();
+        steady.write_all(chunk).unwrap();
     }
     assert_response(stalled, 408, "http.request_timeout");
     assert_response(steady, 202, "task_id");
@@ -300,7 +306,8 @@ fn the_command_repeats_json_with_its_options_while_the_leader_is_busy() {
     let [first, second] = server.join().unwrap();
     assert_eq!(first.header("idempotency-key").unwrap(), second.header("idempotency-key").unwrap());
     let json: Value = serde_json::from_slice(&second.body).unwrap();
-    let options = ["priority", "deadline_seconds", "max_attempts", "summary"].map(|it| &json[it]);
+    let options =
+        ["priority", "deadline_seconds", "max_attempts", "summary"].map(|name| &json[name]);
     assert_eq!(json!(options), json!(["high", 90, 2, "two words"]));
 }
 

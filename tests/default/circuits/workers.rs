@@ -1,7 +1,7 @@
 //! Workers that load a user's circuit ahead of its tasks, and get those tasks.
 
 use crate::circuits::{add, age_check, prove, task};
-use zkpnet_test_support::lab::{Entrance, Lab};
+use zkpnet_test_support::lab::{JoinMode, Lab};
 use zkpnet_test_support::{Client, DevNode, metric, poll_until, succeeded};
 
 fn page(client: &Client, path: &str) -> String {
@@ -13,16 +13,17 @@ fn page(client: &Client, path: &str) -> String {
 #[ignore = "is slow"]
 fn a_task_goes_to_the_worker_that_has_preloaded_the_current_version_of_its_circuit() {
     let lab = Lab::new();
-    let places = lab.places(1, "coordinator");
+    let hosts = lab.hosts(1, "coordinator");
     let settings = [("ZKPNET_TASKS__LEASE_DURATION", "15s".to_owned())];
-    let _coordinator = lab.coordinator_with(&places[0], &Entrance::Founds(&places), &settings);
-    lab.ready(&places[0]);
-    let client = places[0].client();
+    let _coordinator = lab.coordinator_with(&hosts[0], &JoinMode::Founds(&hosts), &settings);
+    lab.ready(&hosts[0]);
+    let client = hosts[0].client();
     let worker = |name: &str, preload: &str| {
-        lab.worker_with(name, &places, &[("ZKPNET_PROVER__PRELOAD", preload.to_owned())])
+        lab.worker_with(name, &hosts, &[("ZKPNET_PROVER__PRELOAD", preload.to_owned())])
     };
     // Among equal workers, the first name gets the task.
-    let (_first, (_second, pages)) = (worker("a", ""), worker("b", "unknown,no-team/x:y,age"));
+    let _first = worker("a", "");
+    let (_second, pages) = worker("b", "unknown,no-team/x:y,age");
     poll_until("both workers to register", || {
         let workers = client.get("/api/v1/workers").ok()?.body;
         (workers["workers"].as_array()?.len() == 2).then_some(())
@@ -45,7 +46,7 @@ fn a_task_goes_to_the_worker_that_has_preloaded_the_current_version_of_its_circu
     add_version("bls12381");
     assert_eq!(prover_of("bls12381", false), "a");
     // The coordinator keeps both compiled generators, and its secret.
-    assert_eq!(places[0].data.join("generator-cache").read_dir().unwrap().count(), 3);
+    assert_eq!(hosts[0].data.join("generator-cache").read_dir().unwrap().count(), 3);
 }
 
 #[test]

@@ -9,8 +9,8 @@ fn the_demo_proves_its_tasks_checks_the_proofs_and_ends_well() {
     let temporary = ["TMPDIR", "TMP"].map(|name| (name, folder.path()));
     let output =
         zkpnet().arg("demo").current_dir(&folder).envs(temporary).bounded_output().unwrap();
-    let (told, logged) =
-        (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
+    let told = String::from_utf8_lossy(&output.stdout);
+    let logged = String::from_utf8_lossy(&output.stderr);
     assert_eq!(output.status.code(), Some(0), "{told}\n{logged}");
     // The root of the demo's two leaves, as another implementation computes it
     // (tests/fixtures/merkle).

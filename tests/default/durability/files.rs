@@ -74,7 +74,8 @@ impl Surroundings {
     }
 
     fn coordinator(&self) -> Node {
-        let (server, raft) = (self.server.local_addr().unwrap(), free_port());
+        let server = self.server.local_addr().unwrap();
+        let raft = free_port();
         let config = json!({
             "raft": {"bootstrap": true, "tls_enabled": true, "host": "127.0.0.1", "raft_port": raft,
                 "advertise_address": format!("127.0.0.1:{raft}")},
@@ -94,7 +95,8 @@ impl Surroundings {
     }
 
     fn start(&self, role: &'static str, mut config: Value, settings: &'static str) -> Node {
-        let (folder, port) = (tempfile::tempdir().unwrap(), free_port());
+        let folder = tempfile::tempdir().unwrap();
+        let port = free_port();
         config["http"] = json!({"host": "127.0.0.1", "port": port});
         config["storage"] = json!({"data_dir": "data"});
         let collector = format!("https://{}", self.server.local_addr().unwrap());
@@ -148,12 +150,15 @@ impl Node {
             assert!(!page.contains(JUNK), "{page}");
             let health: Value = serde_json::from_str(&page).unwrap();
             let all = health["findings"].as_array().into_iter().flatten();
-            let own =
-                all.filter(|it| it["code"] == code && it["member"] == health["raft"]["node_id"]);
-            let details: Vec<&str> = own.map(|it| it["detail"].as_str().unwrap()).collect();
+            let own = all.filter(|finding| {
+                finding["code"] == code && finding["member"] == health["raft"]["node_id"]
+            });
+            let details: Vec<&str> =
+                own.map(|finding| finding["detail"].as_str().unwrap()).collect();
             let whose = if self.role == "gateway" { "the gateway's " } else { "" };
-            let is_named =
-                |setting| details.iter().any(|it| it.starts_with(&format!("{whose}{setting}")));
+            let is_named = |setting| {
+                details.iter().any(|detail| detail.starts_with(&format!("{whose}{setting}")))
+            };
             (details.len() == settings.len() && settings.iter().all(is_named)).then_some(())
         });
         poll_until("the node to be ready", || self.get("/livez").and(self.get("/readyz")));
@@ -239,15 +244,19 @@ fn every_role_names_each_file_that_is_missing_or_bad_until_it_is_back() {
 #[test]
 #[ignore = "is slow"]
 fn a_reload_keeps_the_working_certificate_and_one_that_expires_in_place_is_found() {
-    let (around, now) = (Surroundings::new(), OffsetDateTime::now_utc);
-    let (coordinator, stranger) = (around.coordinator(), Surroundings::new());
+    let around = Surroundings::new();
+    let now = OffsetDateTime::now_utc;
+    let coordinator = around.coordinator();
+    let stranger = Surroundings::new();
     let worker = around.worker(&json!([]));
-    let expired = around.certificate(|it| it.not_after = now() - Duration::DAY);
-    let early = around.certificate(|it| it.not_before = now() + Duration::DAY);
-    let of_gateway = around.certificate(|it| it.subject_alt_names[1] = uri(CertRole::Gateway));
-    let nameless = around.certificate(|it| drop(it.subject_alt_names.remove(0)));
-    let of_client =
-        around.certificate(|it| it.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth]);
+    let expired = around.certificate(|params| params.not_after = now() - Duration::DAY);
+    let early = around.certificate(|params| params.not_before = now() + Duration::DAY);
+    let of_gateway =
+        around.certificate(|params| params.subject_alt_names[1] = uri(CertRole::Gateway));
+    let nameless = around.certificate(|params| drop(params.subject_alt_names.remove(0)));
+    let of_client = around.certificate(|params| {
+        params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth]
+    });
     let refuses = |node: &Node, setting: &str, content: &str, code, cause: &str| {
         let before = fs::read(node.path(setting)).unwrap();
         fs::write(node.path(setting), content).unwrap();
@@ -281,7 +290,7 @@ fn a_reload_keeps_the_working_certificate_and_one_that_expires_in_place_is_found
     });
     // A slow machine may read a short-lived certificate only after its end.
     poll_until("a certificate to expire in use", || {
-        let short = around.certificate(|it| it.not_after = now() + Duration::seconds(3));
+        let short = around.certificate(|params| params.not_after = now() + Duration::seconds(3));
         fs::write(worker.path("worker.cert_file"), short).unwrap();
         let is_used = || worker.process.said().contains("are in use").then_some(());
         crate::durability::support::poll_maybe(std::time::Duration::from_secs(3), is_used)
@@ -293,13 +302,14 @@ fn a_reload_keeps_the_working_certificate_and_one_that_expires_in_place_is_found
 
 #[test]
 fn a_certificate_of_another_authority_than_the_trusted_one_is_renewed() {
-    let (own, folder) = (Surroundings::new(), tempfile::tempdir().unwrap());
+    let own = Surroundings::new();
+    let folder = tempfile::tempdir().unwrap();
     let [cert, key, ca] = ["cert", "key", "ca"].map(|name| folder.path().join(name));
     fs::write(&cert, own.certificate(|_| {})).unwrap();
     fs::write(&key, own.key.serialize_pem()).unwrap();
     fs::write(&ca, Surroundings::new().ca.pem()).unwrap();
     let tls = TlsMaterial::open(TlsFiles { cert: cert.clone(), key, ca: Some(ca) }).unwrap();
     let end = OffsetDateTime::now_utc() + Duration::DAY;
-    fs::write(cert, own.certificate(|it| it.not_after = end)).unwrap();
+    fs::write(cert, own.certificate(|params| params.not_after = end)).unwrap();
     poll_until("the new certificate", || (tls.ends_at() == end.unix_timestamp()).then_some(()));
 }

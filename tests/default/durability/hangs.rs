@@ -1,7 +1,7 @@
 //! A leader that hangs gives up its leadership, and one that is only overloaded does not.
 
 use crate::durability::support::lab::{
-    Entrance, Lab, Place, proved, submit, submit_to_leader, submit_until_taken,
+    Host, JoinMode, Lab, proved, submit, submit_to_leader, submit_until_taken,
 };
 use crate::durability::support::{DevNode, Process, metric, poll_every, poll_for, poll_until};
 use serde_json::json;
@@ -36,7 +36,8 @@ impl Frozen {
     #[cfg(target_os = "linux")]
     #[allow(unsafe_code)]
     fn stop(&self) -> bool {
-        let (thread, none) = (self.0, null_mut::<libc::c_void>());
+        let thread = self.0;
+        let none = null_mut::<libc::c_void>();
         // SAFETY: these calls get no pointer to memory.
         unsafe {
             libc::ptrace(libc::PTRACE_SEIZE, thread, none, none) == 0
@@ -68,37 +69,38 @@ impl Drop for Frozen {
 
 /// Three coordinators, the leader first. Their election timeouts are long enough for a loaded
 /// machine.
-fn cluster(lab: &Lab) -> Vec<(Place, Process)> {
+fn cluster(lab: &Lab) -> Vec<(Host, Process)> {
     let settings = [
         ("ZKPNET_RAFT__ELECTION_TIMEOUT_MIN", "2s"),
         ("ZKPNET_RAFT__ELECTION_TIMEOUT_MAX", "4s"),
         ("ZKPNET_HTTP__WORKERS", "1"),
         ("ZKPNET_TASKS__QUEUED_TASKS_MAX", "20"),
     ];
-    let (settings, places) = (settings.map(|(name, it)| (name, it.to_owned())), lab.places(3, "c"));
-    let start = |place: &Place| {
-        (place.clone(), lab.coordinator_with(place, &Entrance::Founds(&places), &settings))
+    let settings = settings.map(|(name, value)| (name, value.to_owned()));
+    let hosts = lab.hosts(3, "c");
+    let start = |host: &Host| {
+        (host.clone(), lab.coordinator_with(host, &JoinMode::Founds(&hosts), &settings))
     };
-    let mut members: Vec<_> = places.iter().map(start).collect();
-    places.iter().for_each(|place| lab.ready(place));
-    submit_to_leader(&places, 1);
+    let mut members: Vec<_> = hosts.iter().map(start).collect();
+    hosts.iter().for_each(|host| lab.ready(host));
+    submit_to_leader(&hosts, 1);
     // A follower that is frozen before it has the membership can tell no member of its hang.
-    places.iter().for_each(|place| lab.has_three_voters(place));
-    let leader = poll_until("a leader", || places.iter().position(is_leader));
+    hosts.iter().for_each(|host| lab.has_three_voters(host));
+    let leader = poll_until("a leader", || hosts.iter().position(is_leader));
     members.swap(0, leader);
     members
 }
 
-fn value(place: &Place, series: &str) -> u64 {
-    metric(&place.client().get("/metrics").unwrap().text, series)
+fn value(host: &Host, series: &str) -> u64 {
+    metric(&host.client().get("/metrics").unwrap().text, series)
 }
 
-fn is_leader(place: &Place) -> bool {
-    value(place, "zkpnet_raft_is_leader ") == 1
+fn is_leader(host: &Host) -> bool {
+    value(host, "zkpnet_raft_is_leader ") == 1
 }
 
 /// Whether `asked` says that `member` hangs.
-fn hangs(asked: &Place, member: &Place) -> bool {
+fn hangs(asked: &Host, member: &Host) -> bool {
     value(asked, &format!("zkpnet_raft_member_hangs{{member=\"{}\"}}", member.name)) == 1
 }
 
@@ -123,8 +125,8 @@ fn a_leader_whose_http_hangs_hands_over_to_the_voter_whose_disk_does_not() {
     });
     assert!(!hangs(healthy, healthy));
     for (process, part) in [(leader, "HTTP worker"), (follower, "disk of the Raft log")] {
-        let is_it = |line: &str| line.contains(HANGS) && line.contains(part);
-        poll_until("the part in the log", || process.said().lines().any(is_it).then_some(()));
+        let is_wanted = |line: &str| line.contains(HANGS) && line.contains(part);
+        poll_until("the part in the log", || process.said().lines().any(is_wanted).then_some(()));
     }
 
     drop((disk, http));
@@ -137,11 +139,12 @@ fn a_leader_whose_http_hangs_hands_over_to_the_voter_whose_disk_does_not() {
 #[cfg_attr(target_os = "linux", ignore = "is slow")]
 fn explain_names_a_leader_that_hangs() {
     let lab = Lab::new();
-    let places = lab.places(1, "c");
+    let hosts = lab.hosts(1, "c");
     let settings = [("ZKPNET_TASKS__LEASE_DURATION", "10m".to_owned())];
-    let leader = lab.coordinator_with(&places[0], &Entrance::Founds(&places), &settings);
+    let leader = lab.coordinator_with(&hosts[0], &JoinMode::Founds(&hosts), &settings);
     let capacity = [("ZKPNET_WORKER__CAPACITY", "1".to_owned())];
-    let ((worker, _), client) = (lab.worker_with("w", &places, &capacity), places[0].client());
+    let (worker, _) = lab.worker_with("w", &hosts, &capacity);
+    let client = hosts[0].client();
     proved(&client, &submit_until_taken(&client, 1));
     // The worker keeps its only slot, so the last task waits.
     worker.signal("STOP");
@@ -157,7 +160,7 @@ fn explain_names_a_leader_that_hangs() {
     std::thread::scope(|scope| {
         let disk =
             Frozen::thread(&leader, |name| name.starts_with("raft-") && name.ends_with("-log"));
-        scope.spawn(|| submit(&places[0].client(), 4));
+        scope.spawn(|| submit(&hosts[0].client(), 4));
         until_it_waits_for("leader");
         drop(disk);
     });
@@ -168,14 +171,18 @@ fn explain_names_a_leader_that_hangs() {
 #[cfg_attr(unix, ignore = "is slow")]
 fn overload_causes_no_election_and_a_stopped_process_finds_no_hang_afterwards() {
     // Both last longer than the ten seconds after which a part hangs.
-    let (stop, overload) = (Duration::from_secs(11), Duration::from_secs(13));
-    let (lab, folder) = (Lab::new(), tempfile::tempdir().unwrap());
+    let stop = Duration::from_secs(11);
+    let overload = Duration::from_secs(13);
+    let lab = Lab::new();
+    let folder = tempfile::tempdir().unwrap();
     let stopped = DevNode::start(folder.path(), &[]);
     let members = cluster(&lab);
     let leader = &members[0].0;
     let term = value(leader, "zkpnet_raft_term ");
 
-    let (began, refused, number) = (Instant::now(), AtomicU64::new(0), AtomicU64::new(100));
+    let began = Instant::now();
+    let refused = AtomicU64::new(0);
+    let number = AtomicU64::new(100);
     let flood = || {
         let client = leader.client();
         while began.elapsed() < overload {
@@ -183,7 +190,10 @@ fn overload_causes_no_election_and_a_stopped_process_finds_no_hang_afterwards() 
             let first = number.fetch_add(16, Ordering::Relaxed);
             let leaves: Vec<_> = (first..first + 16).map(|leaf| format!("0x{leaf:x}")).collect();
             let tree = json!({"leaves": leaves, "leaf_index": 0});
-            if client.post("/api/v1/tasks/merkle", &[], &tree).is_ok_and(|it| it.status == 429) {
+            if client
+                .post("/api/v1/tasks/merkle", &[], &tree)
+                .is_ok_and(|response| response.status == 429)
+            {
                 refused.fetch_add(1, Ordering::Relaxed);
             }
         }
@@ -202,8 +212,8 @@ fn overload_causes_no_election_and_a_stopped_process_finds_no_hang_afterwards() 
         stopped.client.get("/livez").ok()
     });
     assert!(!stopped.said().contains(HANGS), "{}", stopped.said());
-    for (place, process) in &members {
-        assert!(!process.said().contains(HANGS), "{} found a hang", place.name);
-        assert_eq!(value(place, "zkpnet_raft_term "), term);
+    for (host, process) in &members {
+        assert!(!process.said().contains(HANGS), "{} found a hang", host.name);
+        assert_eq!(value(host, "zkpnet_raft_term "), term);
     }
 }

@@ -1,7 +1,7 @@
 //! API keys with real processes: which nodes require them, how they change in a cluster, and where
 //! secrets must not appear.
 
-use crate::durability::support::lab::{Entrance, Lab, Place};
+use crate::durability::support::lab::{Host, JoinMode, Lab};
 use crate::durability::support::system::read_locked;
 use crate::durability::support::{
     Client, DevNode, Process, Response, occurs_in, poll_every, poll_until, said, zkpnet,
@@ -81,16 +81,16 @@ fn is_accepted(client: &Client, key: &str) -> bool {
 #[ignore = "waits for a minute; scripts/test.sh runs it"]
 fn every_member_and_the_gateway_know_at_once_that_a_key_was_made_or_revoked() {
     let lab = Lab::new();
-    let places = lab.places(3, "data");
+    let hosts = lab.hosts(3, "data");
     let required = [("ZKPNET_AUTH__REQUIRED", "true".to_owned())];
-    let founds = Entrance::Founds(&places);
-    let start = |place: &Place| lab.coordinator_with(place, &founds, &required);
-    let _coordinators: Vec<Process> = places.iter().map(start).collect();
-    places.iter().for_each(|place| lab.ready(place));
-    let (mut gateway, client) = lab.gateway(&places, &required);
+    let founds = JoinMode::Founds(&hosts);
+    let start = |host: &Host| lab.coordinator_with(host, &founds, &required);
+    let _coordinators: Vec<Process> = hosts.iter().map(start).collect();
+    hosts.iter().for_each(|host| lab.ready(host));
+    let (mut gateway, client) = lab.gateway(&hosts, &required);
     gateway.until_ready(&client);
-    let nodes: Vec<Client> = places.iter().map(Place::client).chain([client]).collect();
-    let run = |args: &[&str]| keys(&places[0].server(), &lab.path("token"), args);
+    let nodes: Vec<Client> = hosts.iter().map(Host::client).chain([client]).collect();
+    let run = |args: &[&str]| keys(&hosts[0].server(), &lab.path("token"), args);
 
     for round in 0..5 {
         let old = run(&["create", &format!("backend {round}")]);
@@ -128,7 +128,8 @@ fn secret() -> String {
 /// Whether the bytes have the last half of the secret: as text, as bytes, or reversed.
 fn holds(bytes: &[u8], secret: &str) -> bool {
     let text = &secret[32..];
-    let (upper, plain) = (text.to_uppercase(), hex::decode(text).unwrap());
+    let upper = text.to_uppercase();
+    let plain = hex::decode(text).unwrap();
     let reversed: Vec<u8> = plain.iter().rev().copied().collect();
     let forms = [text.as_bytes(), upper.as_bytes(), &plain, &reversed];
     forms.iter().any(|form| occurs_in(form, bytes))
@@ -164,7 +165,7 @@ fn received(server: &Receiver) -> Vec<(String, Vec<u8>)> {
             .map(|request| request.target.clone() + &String::from_utf8_lossy(&request.body))
             .collect();
         let is_there = |(sender, text): &(&str, &str)| {
-            texts.iter().any(|it| it.contains(sender) && it.contains(text))
+            texts.iter().any(|line| line.contains(sender) && line.contains(text))
         };
         expected.iter().all(is_there).then_some(seen)
     });
@@ -180,30 +181,30 @@ fn received(server: &Receiver) -> Vec<(String, Vec<u8>)> {
 fn nothing_that_leaves_a_process_holds_a_key_a_token_or_a_witness() {
     let lab = Lab::new();
     let server = Receiver::start(|_| Some("200 OK\r\nconnection: close"));
-    let places = lab.places(1, "data");
-    let place = &places[0];
+    let hosts = lab.hosts(1, "data");
+    let host = &hosts[0];
     let collector = format!("http://127.0.0.1:{}", server.port);
     let told =
         [("ZKPNET_LOG__LEVEL", "debug".to_owned()), ("ZKPNET_TRACING__OTLP_ENDPOINT", collector)];
     let guarded = [&told[..], &[("ZKPNET_AUTH__REQUIRED", "true".to_owned())]].concat();
     let hooked = [&guarded[..], &[("ZKPNET_WEBHOOKS__ALLOW_PRIVATE", "true".to_owned())]].concat();
-    let coordinator = lab.coordinator_with(place, &Entrance::Founds(&places), &hooked);
-    lab.ready(place);
-    let (mut gateway, client) = lab.gateway(&places, &guarded);
+    let coordinator = lab.coordinator_with(host, &JoinMode::Founds(&hosts), &hooked);
+    lab.ready(host);
+    let (mut gateway, client) = lab.gateway(&hosts, &guarded);
     gateway.until_ready(&client);
-    let (worker, worker_client) = lab.worker_with("worker-1", &places, &told);
+    let (worker, worker_client) = lab.worker_with("worker-1", &hosts, &told);
 
-    let run = |args: &[&str]| keys(&place.server(), &lab.path("token"), args);
+    let run = |args: &[&str]| keys(&host.server(), &lab.path("token"), args);
     let [valid, revoked] = ["valid", "revoked"].map(|name| run(&["create", name]));
     run(&["revoke", number(&revoked)]);
     let (leaf, hook) = (secret(), secret());
     let token = std::fs::read_to_string(lab.path("token")).unwrap().trim().to_owned();
-    let mut answers = Vec::new();
+    let mut responses = Vec::new();
     let mut ask = |secret: &str, method: &str, path: &str, body: &Value| {
         let body = if body.is_null() { String::new() } else { body.to_string() };
-        for client in [&client, &place.client()] {
-            let answer = send(client, secret, method, path, &body);
-            answers.push(format!("{answer:?}"));
+        for client in [&client, &host.client()] {
+            let response = send(client, secret, method, path, &body);
+            responses.push(format!("{response:?}"));
         }
     };
     let tree = json!({"leaves": ["0x1", format!("0x{leaf}")], "leaf_index": 1});
@@ -229,19 +230,19 @@ fn nothing_that_leaves_a_process_holds_a_key_a_token_or_a_witness() {
     let task = submitted.body["task_id"].as_str().unwrap_or_else(|| panic!("{submitted:?}"));
     let path = format!("{TASKS}/{task}?wait=10s");
     poll_until("the proof", || {
-        let answer = send(&client, &valid, "GET", &path, "");
-        (answer.body["status"] == "completed").then_some(())
+        let response = send(&client, &valid, "GET", &path, "");
+        (response.body["status"] == "completed").then_some(())
     });
     ask(&valid, "GET", &path, &Value::Null);
     ask(&valid, "GET", &format!("{TASKS}/{task}/events"), &Value::Null);
     let received = received(&server);
     for page in ["/metrics", "/health", "/readyz?verbose"] {
-        for client in [&client, &place.client(), &worker_client] {
-            answers.push(client.get(page).unwrap().text);
+        for client in [&client, &host.client(), &worker_client] {
+            responses.push(client.get(page).unwrap().text);
         }
     }
     let backup = lab.path("backup.zkpbak");
-    let taken = lab.backup(place, &backup);
+    let taken = lab.backup(host, &backup);
     assert!(taken.status.success(), "{taken:?}");
 
     let logs = [("coordinator", coordinator), ("gateway", gateway), ("worker", worker)];
@@ -250,17 +251,17 @@ fn nothing_that_leaves_a_process_holds_a_key_a_token_or_a_witness() {
     assert!(log.contains("DEBUG") && log.contains("administration"), "the wrong log: {log}");
     assert!(log.contains(number(&revoked)), "the log names the key that was revoked: {log}");
 
-    let answers = answers.into_iter().map(|answer| (answer.clone(), answer.into_bytes()));
+    let responses = responses.into_iter().map(|response| (response.clone(), response.into_bytes()));
     let logs = logs.into_iter().map(|(name, log)| (name, log.into_bytes()));
     let backup = ("the backup".to_owned(), std::fs::read(&backup).unwrap());
-    let found = files(&place.data).into_iter().chain(answers).chain(logs).chain([backup]);
+    let found = files(&host.data).into_iter().chain(responses).chain(logs).chain([backup]);
     let found: Vec<_> = found.chain(received).collect();
     let last = |key: &str| key.rsplit('_').next().unwrap().to_owned();
     let secrets = [leaf, hook, token, last(&valid), last(&revoked)];
     for (what, secret) in ["leaf", "hook", "token", "valid key", "revoked key"].iter().zip(secrets)
     {
-        for (place, bytes) in &found {
-            assert!(!holds(bytes, &secret), "the {what} is in {place}");
+        for (host, bytes) in &found {
+            assert!(!holds(bytes, &secret), "the {what} is in {host}");
         }
     }
 }

@@ -38,8 +38,10 @@ fn submit_all(
     let next = Arc::new(AtomicU64::new(0));
     (0..CLIENTS)
         .map(|_| {
-            let (client, next, acknowledged, history) =
-                (client.clone(), Arc::clone(&next), Arc::clone(acknowledged), Arc::clone(history));
+            let client = client.clone();
+            let next = Arc::clone(&next);
+            let acknowledged = Arc::clone(acknowledged);
+            let history = Arc::clone(history);
             std::thread::spawn(move || {
                 loop {
                     let number = next.fetch_add(1, Ordering::SeqCst);
@@ -137,10 +139,10 @@ fn a_node_that_is_killed_while_it_copies_its_journal_has_every_acknowledged_batc
                 let tree =
                     |task| json!({"leaves": [format!("0x{batch:x}"), task], "leaf_index": 0});
                 let tasks: Vec<_> = (0..100).map(|task| tree(format!("0x{task:x}"))).collect();
-                let answer = client.post("/api/v1/tasks/batch", &[], &json!({"tasks": tasks}));
-                let Ok(answer) = answer else { return };
-                assert_eq!(answer.status, 202, "{answer:?}");
-                sender.send(answer.json()["task_ids"][99].as_str().unwrap().to_owned()).unwrap();
+                let response = client.post("/api/v1/tasks/batch", &[], &json!({"tasks": tasks}));
+                let Ok(response) = response else { return };
+                assert_eq!(response.status, 202, "{response:?}");
+                sender.send(response.json()["task_ids"][99].as_str().unwrap().to_owned()).unwrap();
             }
         });
         let mut last_of_each: Vec<String> = taken.iter().take(enough).collect();

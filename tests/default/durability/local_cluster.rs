@@ -57,7 +57,8 @@ impl Script {
     /// Starts the script with [`ACTOR`] as `zkpnet`.
     fn start_acted() -> Self {
         let folder = tempfile::tempdir().unwrap();
-        let (path, port_base) = (folder.path(), free_base());
+        let path = folder.path();
+        let port_base = free_base();
         let output = fs::File::create(path.join("output")).unwrap();
         write_program(&path.join("zkpnet"), ACTOR);
         let mut command = script("start-local-cluster", &path.join("data"), port_base);
@@ -327,11 +328,12 @@ fn a_real_cluster_has_one_admin_token_and_keeps_its_data_when_it_is_stopped() {
     // The gateway and the three coordinators.
     for offset in [80, 90, 91, 92] {
         let client = Client::new(&format!("127.0.0.1:{}", cluster.port_base + offset));
-        let answer = poll_until("a leader", || {
-            let answer = client.send("GET", "/api/v1/tenants", &[("authorization", &bearer)], b"");
-            answer.ok().filter(|answer| answer.status != 503)
+        let response = poll_until("a leader", || {
+            let response =
+                client.send("GET", "/api/v1/tenants", &[("authorization", &bearer)], b"");
+            response.ok().filter(|response| response.status != 503)
         });
-        assert_eq!(answer.status, 200, "{offset}: {}", answer.text);
+        assert_eq!(response.status, 200, "{offset}: {}", response.text);
     }
     assert_eq!(succeeded(&mut cluster.script("start-cluster")).matches("runs already").count(), 6);
     assert_eq!(said_with(0, &cluster.script("stop-cluster").bounded_output().unwrap()), "");

@@ -1,9 +1,9 @@
 //! Checks that running processes keep nothing of a witness in memory once its task is completed.
 //! `docs/proofs.md` describes the exception for workers.
 
-use crate::durability::support::lab::{Entrance, Lab};
+use crate::durability::support::lab::{JoinMode, Lab};
 use crate::durability::support::system::{page_bytes, read_at};
-use crate::durability::support::{Client, DevNode, places_of, poll_every, poll_until};
+use crate::durability::support::{Client, DevNode, hosts_of, poll_every, poll_until};
 use getrandom::SysRng;
 use rand_core::{Rng as _, UnwrapErr};
 use serde_json::json;
@@ -64,23 +64,23 @@ impl Leaf {
         let maps = fs::read_to_string(format!("/proc/{pid}/maps")).unwrap();
         let mut found = Vec::new();
         let writable = maps.lines().filter(|line| line.contains(" rw"));
-        let runs =
-            writable.flat_map(|line| used_pages(pid, line).into_iter().map(move |it| (it, line)));
+        let runs = writable
+            .flat_map(|line| used_pages(pid, line).into_iter().map(move |page| (page, line)));
         for (Range { start: from, end }, line) in runs {
             // Some of this memory may no longer be readable, or never was.
             let mut bytes = vec![0; usize::try_from(end - from).unwrap()];
-            let pieces = bytes.chunks_mut(1 << 20).zip((from..).step_by(1 << 20));
-            pieces.for_each(|(piece, at)| drop(read_at(&memory, piece, at)));
-            let places = self.forms.iter().flat_map(|(name, form)| {
-                places_of(&form[..16], &bytes).into_iter().map(move |place| (name, place))
+            let chunks = bytes.chunks_mut(1 << 20).zip((from..).step_by(1 << 20));
+            chunks.for_each(|(chunk, at)| drop(read_at(&memory, chunk, at)));
+            let hosts = self.forms.iter().flat_map(|(name, form)| {
+                hosts_of(&form[..16], &bytes).into_iter().map(move |host| (name, host))
             });
-            for (name, place) in places {
+            for (name, host) in hosts {
                 let region = line.split_whitespace().nth(5).unwrap_or("memory");
-                let around = bytes[place.saturating_sub(48)..(place + 48).min(bytes.len())].iter();
+                let around = bytes[host.saturating_sub(48)..(host + 48).min(bytes.len())].iter();
                 let around: String = around
                     .map(|byte| if byte.is_ascii_graphic() { char::from(*byte) } else { '.' })
                     .collect();
-                found.push(format!("{name} in {region} at {:x}: {around}", from + place as u64));
+                found.push(format!("{name} in {region} at {:x}: {around}", from + host as u64));
             }
         }
         found
@@ -124,13 +124,13 @@ fn a_node_keeps_nothing_of_a_witness_when_its_task_is_completed() {
 #[cfg_attr(target_os = "linux", ignore = "is slow")]
 fn gateway_and_coordinator_keep_nothing_of_a_witness_when_their_connections_are_closed() {
     let lab = Lab::new();
-    let places = lab.places(1, "data");
-    let coordinator = lab.coordinator(&places[0], &Entrance::Founds(&places));
-    let (mut gateway, client) = lab.gateway(&places, &[]);
+    let hosts = lab.hosts(1, "data");
+    let coordinator = lab.coordinator(&hosts[0], &JoinMode::Founds(&hosts));
+    let (mut gateway, client) = lab.gateway(&hosts, &[]);
     gateway.until_ready(&client);
-    let worker = lab.worker(&places);
+    let worker = lab.worker(&hosts);
     poll_until("the cluster to have the worker", || {
-        let workers = places[0].client().get("/api/v1/workers").ok()?.body["workers"].take();
+        let workers = hosts[0].client().get("/api/v1/workers").ok()?.body["workers"].take();
         workers.as_array()?.iter().any(|one| one["state"] == "active").then_some(())
     });
 
@@ -146,6 +146,6 @@ fn gateway_and_coordinator_keep_nothing_of_a_witness_when_their_connections_are_
 fn the_search_finds_a_leaf_that_is_there() {
     let found = Leaf::new().found_in(std::process::id());
     for form in ["text", "bytes", "reversed"] {
-        assert!(found.iter().any(|place| place.starts_with(form)), "{form}: {found:?}");
+        assert!(found.iter().any(|host| host.starts_with(form)), "{form}: {found:?}");
     }
 }

@@ -12,9 +12,9 @@ fn send(address: &str, bytes: &[u8]) -> String {
     // The server may close the connection before it has read everything.
     let _ = stream.write_all(bytes);
     let _ = stream.shutdown(Shutdown::Write);
-    let mut answer = Vec::new();
-    let _ = stream.read_to_end(&mut answer);
-    String::from_utf8_lossy_owned(answer)
+    let mut response = Vec::new();
+    let _ = stream.read_to_end(&mut response);
+    String::from_utf8_lossy_owned(response)
 }
 
 #[test]
@@ -33,12 +33,12 @@ fn malformed_requests_are_no_errors_in_the_log_and_long_methods_are_cut() {
         "POST / HTTP/1.1\r\nHost: localhost\r\nContent-Length: -1\r\n\r\n",
         "POST / HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\nxyz\r\n",
     ] {
-        let answer = send(node.client.address(), malformed.as_bytes());
-        assert!(!answer.starts_with("HTTP/1.1 2"), "{malformed:?}: {answer}");
+        let reply = send(node.client.address(), malformed.as_bytes());
+        assert!(!reply.starts_with("HTTP/1.1 2"), "{malformed:?}: {reply}");
     }
     let strange = format!("{method} /strange HTTP/1.1\r\nHost: localhost\r\n\r\n");
-    let answer = send(node.client.address(), strange.as_bytes());
-    assert!(answer.starts_with("HTTP/1.1 40"), "{answer}");
+    let reply = send(node.client.address(), strange.as_bytes());
+    assert!(reply.starts_with("HTTP/1.1 40"), "{reply}");
 
     let mut log = String::new();
     let told = poll_until("the last request in the log", || {

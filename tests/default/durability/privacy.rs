@@ -26,8 +26,12 @@ fn no_role_can_dump_core_and_each_closes_its_folders() {
         poll_until("the node to serve", || fixture.is_alive().then_some(()));
         let read = |name| std::fs::read_to_string(format!("/proc/{}/{name}", node.id())).unwrap();
         let limits = read("limits");
-        let limit = limits.lines().find_map(|it| it.strip_prefix("Max core file size")).unwrap();
-        assert!(limit.split_whitespace().take(2).all(|it| ["0", "1"].contains(&it)), "{limit}");
+        let limit =
+            limits.lines().find_map(|line| line.strip_prefix("Max core file size")).unwrap();
+        assert!(
+            limit.split_whitespace().take(2).all(|value| ["0", "1"].contains(&value)),
+            "{limit}"
+        );
         assert_eq!(read("coredump_filter").trim(), "00000000", "{role}");
         match role {
             "gateway" => assert_eq!(mode(&data) & 0o777, 0o755, "it has no data"),

@@ -18,7 +18,8 @@ pub(crate) struct RoleFixture {
 
 impl RoleFixture {
     pub(crate) fn new() -> Self {
-        let (port, limit) = (free_port(), Duration::from_secs(30));
+        let port = free_port();
+        let limit = Duration::from_secs(30);
         Self {
             client: Client::with_limits(&format!("127.0.0.1:{port}"), limit, limit),
             folder: tempfile::tempdir().unwrap(),
@@ -62,6 +63,6 @@ impl RoleFixture {
     }
 
     pub(crate) fn is_alive(&self) -> bool {
-        self.client.get("/livez").is_ok_and(|answer| answer.status == 200)
+        self.client.get("/livez").is_ok_and(|response| response.status == 200)
     }
 }

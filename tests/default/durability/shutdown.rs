@@ -18,9 +18,9 @@ fn sigterm_ends_the_node_in_order_and_the_next_start_finishes_what_was_open() {
     let tasks: Vec<String> = (1..=16)
         .map(|number| {
             let body = json!({"leaves": [format!("0x{number:x}")], "leaf_index": 0});
-            let answer = node.client.post("/api/v1/tasks/merkle", &[], &body).unwrap();
-            assert_eq!(answer.status, 202, "{answer:?}");
-            answer.body["task_id"].as_str().unwrap().to_owned()
+            let response = node.client.post("/api/v1/tasks/merkle", &[], &body).unwrap();
+            assert_eq!(response.status, 202, "{response:?}");
+            response.body["task_id"].as_str().unwrap().to_owned()
         })
         .collect();
     node.ask_to_stop();
@@ -30,9 +30,9 @@ fn sigterm_ends_the_node_in_order_and_the_next_start_finishes_what_was_open() {
     let node = DevNode::start(folder.path(), &settings);
     for task in &tasks {
         let ended = poll_until("the task to end", || {
-            let answer = node.client.get(&format!("/api/v1/tasks/{task}?wait=30s")).unwrap();
-            assert_eq!(answer.status, 200, "{answer:?}");
-            (answer.body["status"] == "completed").then_some(answer.body)
+            let response = node.client.get(&format!("/api/v1/tasks/{task}?wait=30s")).unwrap();
+            assert_eq!(response.status, 200, "{response:?}");
+            (response.body["status"] == "completed").then_some(response.body)
         });
         // The leases were returned in order, so no attempt was lost with the process.
         assert!(ended["attempts"].as_u64().unwrap() <= 2, "{ended}");
@@ -56,9 +56,9 @@ fn a_node_whose_log_cannot_be_written_serves_on() {
     let client = Client::new(&format!("127.0.0.1:{port}"));
     let taken = poll_until("an answer, or the node's end", || {
         // Each request writes a line.
-        let answers = [client.get("/api/v1/tasks"), client.get("/api/v1/tasks")];
+        let responses = [client.get("/api/v1/tasks"), client.get("/api/v1/tasks")];
         let has_ended = node.try_wait().unwrap().is_some();
-        (has_ended || answers.iter().all(Result::is_ok)).then_some(!has_ended)
+        (has_ended || responses.iter().all(Result::is_ok)).then_some(!has_ended)
     });
     let _ = node.kill();
     node.wait().unwrap();
@@ -84,19 +84,22 @@ fn a_second_process_on_the_same_folder_is_refused_and_says_why() {
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: workers' programs")]
 fn a_node_that_drains_is_not_ready_takes_nothing_and_answers_who_waits() {
     let folder = tempfile::tempdir().unwrap();
-    let [data, prover, release] = ["data", "prover", "release"].map(|it| folder.path().join(it));
+    let [data, prover, release] =
+        ["data", "prover", "release"].map(|name| folder.path().join(name));
     // The drain waits for this proof, and the proof waits for the test.
-    let (awaited, program) = (release.display(), PathBuf::from(zkpnet().get_program()));
+    let awaited = release.display();
+    let program = PathBuf::from(zkpnet().get_program());
     let wait = format!("until [ -e '{awaited}' ]; do sleep 0.02; done");
     write_script(&prover, &format!(r#"{wait}; exec '{}' groth16 prove "$@""#, program.display()));
-    let [key, witness] =
-        ["honest.zkey", "square.wtns"].map(|it| files::path(&format!("tests/fixtures/trust/{it}")));
+    let [key, witness] = ["honest.zkey", "square.wtns"]
+        .map(|name| files::path(&format!("tests/fixtures/trust/{name}")));
     let programs = format!("digest={};prover={}", digest(&key), prover.display());
     let mut node = DevNode::start(&data, &[("ZKPNET_WORKER__PROGRAMS", &programs)]);
     let client = node.client.clone();
     let add = ["circuit", "add", "--name", "square", "--server", client.address()];
     succeeded(zkpnet().args(add).arg(key));
-    let (binary, witness) = ([("content-type", "application/octet-stream")], fs::read(witness));
+    let binary = [("content-type", "application/octet-stream")];
+    let witness = fs::read(witness);
     let submitted =
         client.send("POST", "/api/v1/circuits/square/prove", &binary, &witness.unwrap()).unwrap();
     let task = submitted.body["task_id"].as_str().unwrap().to_owned();
@@ -117,14 +120,14 @@ fn a_node_that_drains_is_not_ready_takes_nothing_and_answers_who_waits() {
     });
     node.ask_to_stop();
     poll_until("the node to say that it is not ready", || match client.get("/readyz") {
-        Ok(answer) => (answer.status == 503).then_some(()),
+        Ok(response) => (response.status == 503).then_some(()),
         Err(error) => panic!("it ended before it was seen to drain: {error}"),
     });
     let refused =
         client.post("/api/v1/tasks/merkle", &[], &json!({"leaves": ["0x7"], "leaf_index": 0}));
     assert_eq!(refused.unwrap().status, 503);
-    let answer = waiting.join().unwrap().unwrap();
-    assert_eq!((answer.status, &answer.body["status"]), (200, &json!("in_progress")));
+    let response = waiting.join().unwrap().unwrap();
+    assert_eq!((response.status, &response.body["status"]), (200, &json!("in_progress")));
     fs::write(release, "").unwrap();
     assert_eq!(node.wait(Duration::from_secs(40)).code(), Some(0));
 }

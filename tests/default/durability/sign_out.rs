@@ -1,60 +1,63 @@
 //! Signing out of the dashboard ends every copy of the cookie, in the whole cluster.
 
-use crate::durability::support::lab::{Entrance, Lab, Place};
+use crate::durability::support::lab::{Host, JoinMode, Lab};
 use crate::durability::support::{Client, Process, Response, poll_until};
 use serde_json::json;
 
 /// Repeats a request while there is no leader.
 fn send(client: &Client, method: &str, path: &str, header: (&str, &str), body: &str) -> Response {
     poll_until("a leader", || {
-        client.send(method, path, &[header], body.as_bytes()).ok().filter(|it| it.status != 503)
+        client
+            .send(method, path, &[header], body.as_bytes())
+            .ok()
+            .filter(|response| response.status != 503)
     })
 }
 
 /// Returns the cookie as a browser sends it.
 fn sign_in(client: &Client, key: &str) -> String {
     let form = ("content-type", "application/x-www-form-urlencoded");
-    let answer = send(client, "POST", "/login", form, &format!("key={key}"));
-    assert_eq!(answer.status, 303, "{}", answer.text);
-    answer.header("set-cookie").unwrap().split(';').next().unwrap().to_owned()
+    let response = send(client, "POST", "/login", form, &format!("key={key}"));
+    assert_eq!(response.status, 303, "{}", response.text);
+    response.header("set-cookie").unwrap().split(';').next().unwrap().to_owned()
 }
 
 fn sign_out(client: &Client, cookie: &str) {
-    let answer = send(client, "POST", "/logout", ("cookie", cookie), "");
-    assert_eq!(answer.status, 303, "{}", answer.text);
-    assert!(answer.header("set-cookie").unwrap().contains("Max-Age=0"));
+    let response = send(client, "POST", "/logout", ("cookie", cookie), "");
+    assert_eq!(response.status, 303, "{}", response.text);
+    assert!(response.header("set-cookie").unwrap().contains("Max-Age=0"));
 }
 
 /// The status of a request that the dashboard's script sends with the cookie.
 fn status(client: &Client, cookie: &str) -> u16 {
     let headers = [("cookie", cookie), ("x-requested-with", "zkpnet")];
     poll_until("a leader", || {
-        let answer = client.send("GET", "/api/v1/tasks", &headers, b"").ok()?;
-        Some(answer.status).filter(|status| *status != 503)
+        let response = client.send("GET", "/api/v1/tasks", &headers, b"").ok()?;
+        Some(response.status).filter(|status| *status != 503)
     })
 }
 
 #[test]
 fn a_copy_of_the_cookie_ends_at_every_coordinator_and_the_gateway_and_stays_so() {
     let lab = Lab::new();
-    let places = lab.places(3, "data");
+    let hosts = lab.hosts(3, "data");
     let required = [("ZKPNET_AUTH__REQUIRED", "true".to_owned())];
     let start = || -> Vec<Process> {
-        let start = |place| lab.coordinator_with(place, &Entrance::Founds(&places), &required);
-        let coordinators = places.iter().map(start).collect();
-        places.iter().for_each(|place| lab.ready(place));
+        let start = |host| lab.coordinator_with(host, &JoinMode::Founds(&hosts), &required);
+        let coordinators = hosts.iter().map(start).collect();
+        hosts.iter().for_each(|host| lab.ready(host));
         coordinators
     };
     let coordinators = start();
-    let (mut process, gateway) = lab.gateway(&places, &required);
+    let (mut process, gateway) = lab.gateway(&hosts, &required);
     process.until_ready(&gateway);
-    let nodes: Vec<Client> = places.iter().map(Place::client).chain([gateway.clone()]).collect();
+    let nodes: Vec<Client> = hosts.iter().map(Host::client).chain([gateway.clone()]).collect();
     let token = std::fs::read_to_string(lab.path("token")).unwrap();
     let bearer = format!("Bearer {}", token.trim());
     let key = poll_until("an API key", || {
         let wanted = json!({"name": "dashboard", "role": "read"});
-        let answer = gateway.post("/api/v1/keys", &[("authorization", &bearer)], &wanted).ok()?;
-        answer.body["key"].as_str().map(str::to_owned)
+        let response = gateway.post("/api/v1/keys", &[("authorization", &bearer)], &wanted).ok()?;
+        response.body["key"].as_str().map(str::to_owned)
     });
 
     let mut ended = Vec::new();
@@ -62,7 +65,7 @@ fn a_copy_of_the_cookie_ends_at_every_coordinator_and_the_gateway_and_stays_so()
     // Two of these nodes are followers.
     for node in &nodes {
         let cookie = poll_until("another login", || {
-            Some(sign_in(node, &key)).filter(|it| *it != kept && !ended.contains(it))
+            Some(sign_in(node, &key)).filter(|cookie| *cookie != kept && !ended.contains(cookie))
         });
         assert!(nodes.iter().all(|node| status(node, &cookie) == 200));
         sign_out(node, &cookie);

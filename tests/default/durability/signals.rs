@@ -9,8 +9,8 @@ use std::process::Command;
 fn until_ignored(process: &mut Process, signal: &str) {
     poll_until("the signal in the log", || {
         assert_eq!(process.ended(), None, "SIG{signal} ended it:\n{}", process.said());
-        let is_it = |line: &str| line.contains("signal is ignored") && line.contains(signal);
-        process.said().lines().any(is_it).then_some(())
+        let is_wanted = |line: &str| line.contains("signal is ignored") && line.contains(signal);
+        process.said().lines().any(is_wanted).then_some(())
     });
 }
 

@@ -61,7 +61,8 @@ fn every_role_starts_serves_and_stops_while_its_log_is_not_read() {
 #[cfg_attr(windows, ignore = "needs Unix: a socket as the log")]
 #[cfg_attr(unix, ignore = "is slow")]
 fn a_fatal_error_follows_the_log_and_ends_the_process_even_if_it_is_not_read() {
-    let (read, unread) = (RoleFixture::new(), RoleFixture::new());
+    let read = RoleFixture::new();
+    let unread = RoleFixture::new();
     let _taken =
         [&read, &unread].map(|fixture| TcpListener::bind(fixture.client.address()).unwrap());
     let mut stalled = Stalled::start(unread.command("dev"));
@@ -84,7 +85,7 @@ fn what_a_stalled_reader_and_a_stalled_collector_miss_is_counted_and_the_gaps_ar
     command.env("NO_PROXY", "127.0.0.1");
     let mut process = Stalled::start(command);
     poll_for(WAIT, "the start", || {
-        fixture.client.get("/readyz").is_ok_and(|answer| answer.status == 200).then_some(())
+        fixture.client.get("/readyz").is_ok_and(|response| response.status == 200).then_some(())
     });
     let value = |series: &str| metric(&fixture.client.get("/metrics").unwrap().text, series);
     let dropped = |log: &str| value(&format!("zkpnet_log_lines_dropped_total{{log=\"{log}\"}}"));
@@ -99,11 +100,14 @@ fn what_a_stalled_reader_and_a_stalled_collector_miss_is_counted_and_the_gaps_ar
         }
         sent += 500;
     }
-    let (service, audit) = (dropped("service"), dropped("audit"));
+    let service = dropped("service");
+    let audit = dropped("audit");
     assert!(service > audit, "the audit log has room of its own: {service}, {audit}");
 
     // Every request is in the audit log, or in one of its gaps.
-    let (mut written, mut marked, mut marked_in_all) = (0, 0, 0);
+    let mut written = 0;
+    let mut marked = 0;
+    let mut marked_in_all = 0;
     let mut lines = BufReader::new(&mut process.reader).lines();
     while written + marked < sent {
         let line = lines.next().unwrap().unwrap();

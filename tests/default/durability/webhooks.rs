@@ -2,7 +2,7 @@
 //! addresses that are not allowed.
 
 use crate::durability::support::http::Seen;
-use crate::durability::support::lab::{Entrance, Lab, submit_to_leader};
+use crate::durability::support::lab::{JoinMode, Lab, submit_to_leader};
 use crate::durability::support::system::read_locked;
 use crate::durability::support::{Client, DevNode, Response, occurs_in, poll_until};
 use crate::https::HttpsServer;
@@ -79,8 +79,8 @@ fn post(client: &Client, path: &str) -> Response {
 /// Waits until the latest message to a webhook was sent this often.
 fn sent(client: &Client, webhook: &str, attempts: u64) -> Value {
     poll_until("an attempt to be noted", || {
-        let answer = client.get(&format!("{webhook}/deliveries")).ok()?;
-        let latest = answer.body["deliveries"].get(0)?.clone();
+        let response = client.get(&format!("{webhook}/deliveries")).ok()?;
+        let latest = response.body["deliveries"].get(0)?.clone();
         (latest["attempts"].as_u64()? >= attempts).then_some(latest)
     })
 }
@@ -101,8 +101,8 @@ fn is_signed(message: &Seen, secret: &str) -> bool {
 fn a_message_is_sent_again_until_the_receiver_accepts_it() {
     let folder = tempfile::tempdir().unwrap();
     let node = DevNode::start(folder.path(), &[]);
-    let answers = |number| Some(if number == 0 { "500 Broken" } else { "204 No Content" });
-    let receiver = Receiver::start(answers);
+    let responses = |number| Some(if number == 0 { "500 Broken" } else { "204 No Content" });
+    let receiver = Receiver::start(responses);
     let (webhook, secret) = add(&node.client, &receiver.url());
     let tree = json!({"leaves": ["0x1", "0x2"], "leaf_index": 0});
     let task = node.client.submit("one", &tree).unwrap();
@@ -185,37 +185,37 @@ fn a_private_address_gets_no_message_unless_that_is_allowed() {
 #[ignore = "is slow"]
 fn a_message_is_delivered_although_the_leader_is_killed_when_the_task_ends() {
     let lab = Lab::new();
-    let places = lab.places(3, "coordinator");
+    let hosts = lab.hosts(3, "coordinator");
     let settings = [("ZKPNET_WEBHOOKS__ALLOW_PRIVATE", "true".to_owned())];
-    let start = |place| lab.coordinator_with(place, &Entrance::Founds(&places), &settings);
-    let mut coordinators: Vec<_> = places.iter().map(start).collect();
-    let _worker = lab.worker(&places);
+    let start = |host| lab.coordinator_with(host, &JoinMode::Founds(&hosts), &settings);
+    let mut coordinators: Vec<_> = hosts.iter().map(start).collect();
+    let _worker = lab.worker(&hosts);
     let receiver = Receiver::start(|number| (number > 0).then_some("204 No Content"));
     let token = std::fs::read_to_string(lab.path("token")).unwrap();
     let authorization = format!("Bearer {}", token.trim());
     let headers = [("authorization", authorization.as_str())];
     let webhook = poll_until("the leader to add the webhook", || {
         let add = |client: Client| client.post(WEBHOOKS, &headers, &json!({"url": receiver.url()}));
-        let mut answers = places.iter().filter_map(|place| add(place.client()).ok());
-        let added = answers.find(|answer| answer.status == 201)?;
+        let mut responses = hosts.iter().filter_map(|host| add(host.client()).ok());
+        let added = responses.find(|response| response.status == 201)?;
         Some(format!("{WEBHOOKS}/{}", added.body["id"].as_str()?))
     });
-    let task = submit_to_leader(&places, 1);
+    let task = submit_to_leader(&hosts, 1);
 
     // The receiver does not answer the first message, so no result is stored.
     receiver.received(1);
     let leader = poll_until("a leader", || {
         let health = |client: Client| Some(client.get("/health").ok()?.body["raft"].take());
-        places
+        hosts
             .iter()
-            .position(|place| health(place.client()).is_some_and(|raft| raft["is_leader"] == true))
+            .position(|host| health(host.client()).is_some_and(|raft| raft["is_leader"] == true))
     });
     coordinators.remove(leader).kill();
     let messages = receiver.received(2);
     assert_eq!(messages[0].header("webhook-id"), messages[1].header("webhook-id"));
     let body: Value = serde_json::from_slice(&messages[1].body).unwrap();
     assert_eq!(body["data"]["task_id"], json!(task));
-    let other = places[usize::from(leader == 0)].client();
+    let other = hosts[usize::from(leader == 0)].client();
     assert_eq!(sent(&other, &webhook, 1)["status"], "delivered");
 }
 

@@ -1,6 +1,6 @@
 //! Clients that close their connections during a request, at a gateway and at a coordinator.
 
-use crate::gateway::support::lab::{Entrance, Lab, submit_until_taken};
+use crate::gateway::support::lab::{JoinMode, Lab, submit_until_taken};
 use crate::gateway::support::{Client, LIMIT, Process, metric, poll_for, poll_until};
 use std::io::{Read as _, Write as _};
 use std::net::{Shutdown, TcpStream};
@@ -20,18 +20,19 @@ struct Service {
 impl Service {
     fn start() -> Self {
         let lab = Lab::new();
-        let places = lab.places(1, "data");
+        let hosts = lab.hosts(1, "data");
         let settings = [("ZKPNET_HTTP__WAIT_MAX", "10m".to_owned())];
-        let coordinator = lab.coordinator_with(&places[0], &Entrance::Founds(&places), &settings);
-        let (gateway, client) = lab.gateway(&places, &settings);
+        let coordinator = lab.coordinator_with(&hosts[0], &JoinMode::Founds(&hosts), &settings);
+        let (gateway, client) = lab.gateway(&hosts, &settings);
         let task = submit_until_taken(&client, 1);
-        let clients = [client, places[0].client()];
+        let clients = [client, hosts[0].client()];
         Self { clients, task, _processes: [gateway, coordinator], _lab: lab }
     }
 
     /// A request of each kind that waits.
     fn waits(&self, wait: &str) -> [String; 3] {
-        let (task, ids) = (&self.task, format!(r#"{{"task_ids": ["{}"]}}"#, self.task));
+        let task = &self.task;
+        let ids = format!(r#"{{"task_ids": ["{}"]}}"#, self.task);
         [
             get(&format!("/api/v1/tasks/{task}?wait={wait}")),
             post(&format!("/api/v1/tasks/results?wait={wait}"), &ids),

@@ -1,6 +1,6 @@
 //! What a cluster without API keys refuses, and which links a command leaves unencrypted.
 
-use crate::gateway::support::lab::{Entrance, Lab};
+use crate::gateway::support::lab::{JoinMode, Lab};
 use crate::gateway::support::{Client, DevNode, poll_until, said_with, succeeded, zkpnet};
 use zkpnet_test_support::Bounded as _;
 
@@ -16,20 +16,22 @@ fn status(client: &Client, method: &str, path: &str, headers: &[(&str, &str)]) -
 #[test]
 fn a_cluster_without_api_keys_refuses_other_sites_and_unknown_proxies() {
     let lab = Lab::new();
-    let places = lab.places(1, "data");
-    let _coordinator = lab.coordinator(&places[0], &Entrance::Founds(&places));
-    let (_wary, gateway) = lab.gateway(&places, &[]);
+    let hosts = lab.hosts(1, "data");
+    let _coordinator = lab.coordinator(&hosts[0], &JoinMode::Founds(&hosts));
+    let (_wary, gateway) = lab.gateway(&hosts, &[]);
     let settings = [
         ("ZKPNET_HTTP__TRUSTED_PROXIES", "127.0.0.1".to_owned()),
         ("ZKPNET_HTTP__CORS_ORIGINS", PAGE.1.to_owned()),
         ("ZKPNET_HTTP__ALLOWED_HOSTS", "zk.example".to_owned()),
     ];
-    let (_trusting, trusting) = lab.gateway(&places, &settings);
-    for client in [&places[0].client(), &gateway, &trusting] {
-        poll_until("a list of tasks", || client.get(TASKS).ok().filter(|it| it.status == 200));
+    let (_trusting, trusting) = lab.gateway(&hosts, &settings);
+    for client in [&hosts[0].client(), &gateway, &trusting] {
+        poll_until("a list of tasks", || {
+            client.get(TASKS).ok().filter(|response| response.status == 200)
+        });
     }
     let cancel = format!("{TASKS}/{}/cancel", uuid::Uuid::now_v7());
-    for client in [&places[0].client(), &gateway] {
+    for client in [&hosts[0].client(), &gateway] {
         for header in [NAME, PAGE, PROXY] {
             for (method, path) in [("GET", TASKS), ("POST", &cancel)] {
                 assert_eq!(status(client, method, path, &[header]), 421, "{path} {header:?}");
@@ -42,7 +44,7 @@ fn a_cluster_without_api_keys_refuses_other_sites_and_unknown_proxies() {
     // A page under a foreign name can send the headers that do not begin with `Sec-`.
     let imitation = [NAME, ("x-zkpnet-gateway", "1"), ("x-key-required", "true")];
     assert_eq!(status(&gateway, "GET", TASKS, &imitation), 421);
-    assert_eq!(status(&places[0].client(), "GET", TASKS, &imitation), 421);
+    assert_eq!(status(&hosts[0].client(), "GET", TASKS, &imitation), 421);
     for headers in [&[NAME, PROXY][..], &[PAGE], &[("host", "zk.example")]] {
         assert_eq!(status(&trusting, "GET", TASKS, headers), 200, "{headers:?}");
         assert_eq!(status(&trusting, "POST", &cancel, headers), 404, "{headers:?}");

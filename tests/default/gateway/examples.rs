@@ -30,7 +30,8 @@ impl ExampleConfigs {
         ] {
             succeeded(&mut examples.command(line));
         }
-        let (raft, grpc) = (free_port(), free_port());
+        let raft = free_port();
+        let grpc = free_port();
         let ports = [(7000, raft), (8070, free_port()), (8080, examples.gateway)];
         let ports = [&ports[..], &[(8090, examples.coordinator), (9090, grpc)]].concat();
         for (role, example) in
@@ -38,7 +39,8 @@ impl ExampleConfigs {
         {
             let text = read(&format!("config/prod/{example}.yaml"));
             let others = ["coordinator-2", "coordinator-3", "192.168.1.11", "192.168.1.12"];
-            let lines = text.lines().filter(|line| !others.iter().any(|it| line.contains(it)));
+            let lines =
+                text.lines().filter(|line| !others.iter().any(|other| line.contains(other)));
             let mut text = lines.map(|line| format!("{line}\n")).collect::<String>();
             for (usual, port) in &ports {
                 text = text.replace(&format!(":{usual}\""), &format!(":{port}\""));
@@ -175,7 +177,8 @@ fn plain_coordinators_are_backed_up_and_examined_behind_a_gateway_with_https() {
 #[test]
 fn an_unencrypted_link_is_refused_and_once_it_is_allowed_only_reported() {
     let examples = ExampleConfigs::new();
-    let (port, nobody) = (examples.gateway, examples.coordinator);
+    let port = examples.gateway;
+    let nobody = examples.coordinator;
     let text = format!("http: {{port: {port}}}\ngateway: {{coordinators: ['127.0.0.1:{nobody}']}}");
     fs::write(examples.path("gateway.yaml"), &text).unwrap();
     let warning = "private inputs and API keys reach the HTTP port unencrypted";

@@ -50,7 +50,8 @@ impl Certificates {
     }
 
     fn material(&self) -> TlsMaterial {
-        let (cert, key) = (self.path("cert.pem"), self.path("key.pem"));
+        let cert = self.path("cert.pem");
+        let key = self.path("key.pem");
         TlsMaterial::open(TlsFiles { cert, key, ca: None }).unwrap()
     }
 
@@ -134,13 +135,14 @@ fn a_new_certificate_is_used_without_a_restart_and_a_broken_one_is_not() {
 fn commands_speak_https_and_plain_http_is_closed() {
     let certificates = Certificates::new();
     let (_process, addr) = started(&certificates, &certificates.path("log"));
-    let answer = plain(addr, b"GET /livez HTTP/1.1\r\nhost: localhost\r\n\r\n");
-    assert!(!answer.starts_with(b"HTTP"), "{}", String::from_utf8_lossy(&answer));
+    let response = plain(addr, b"GET /livez HTTP/1.1\r\nhost: localhost\r\n\r\n");
+    assert!(!response.starts_with(b"HTTP"), "{}", String::from_utf8_lossy(&response));
 
     let run = |arguments: &[&str], server: &str| {
         zkpnet().args(arguments).args(["--server", server]).bounded_output().unwrap()
     };
-    let (by_name, ca) = (format!("https://localhost:{}", addr.port()), certificates.path("ca.pem"));
+    let by_name = format!("https://localhost:{}", addr.port());
+    let ca = certificates.path("ca.pem");
     let ca = ca.to_str().unwrap();
     said_with(0, &run(&["healthcheck"], &format!("https://{addr}")));
     said_with(1, &run(&["healthcheck"], &format!("http://{addr}")));
@@ -175,8 +177,8 @@ fn silent_clients_lose_their_connections_to_others() {
         stream.write_all(&[22, 3, 1, 2, 0, 1]).unwrap();
         silent.push(stream);
     }
-    let answer = poll_until("an answer", || certificates.ask(gateway.addr).ok()).0;
-    assert!(answer.starts_with("HTTP/1.1 200 "), "{answer}");
+    let response = poll_until("an answer", || certificates.ask(gateway.addr).ok()).0;
+    assert!(response.starts_with("HTTP/1.1 200 "), "{response}");
     let mut first = silent.remove(0);
     first.set_read_timeout(Some(crate::gateway::support::LIMIT)).unwrap();
     let read = first.read(&mut [0]);

@@ -18,7 +18,10 @@ fn follower() -> Fake {
 fn known(gateway: &TestGateway) -> Vec<String> {
     let health = gateway.get("/health").json();
     let coordinators = health["coordinators"].as_array().unwrap();
-    coordinators.iter().map(|it| it["address"].as_str().unwrap().to_owned()).collect()
+    coordinators
+        .iter()
+        .map(|coordinator| coordinator["address"].as_str().unwrap().to_owned())
+        .collect()
 }
 
 fn poll_known(gateway: &TestGateway, expected: &[SocketAddr]) {
@@ -45,11 +48,10 @@ fn a_leader_that_only_the_page_of_the_cluster_names_is_found() {
 #[test]
 fn a_leader_that_joins_later_is_found_when_the_one_that_was_known_dies() {
     let stored = Stored::default();
-    let (of_old, of_new) = (stored.clone(), stored.clone());
-    let (old, new) = (
-        Fake::start(true, move |seen| of_old.submit(seen)),
-        Fake::start(false, move |seen| of_new.submit(seen)),
-    );
+    let of_old = stored.clone();
+    let of_new = stored.clone();
+    let old = Fake::start(true, move |seen| of_old.submit(seen));
+    let new = Fake::start(false, move |seen| of_new.submit(seen));
     let third = follower();
     [&old, &third].iter().for_each(|fake| fake.set_page(page(&[&old, &third])));
     let gateway = TestGateway::before(&[old.addr, third.addr]);
@@ -63,7 +65,9 @@ fn a_leader_that_joins_later_is_found_when_the_one_that_was_known_dies() {
 
 #[test]
 fn a_member_that_was_removed_is_forgotten_and_a_configured_one_never_is() {
-    let (leader, other, joined) = (Fake::start(true, |_| MockReply::Break), follower(), follower());
+    let leader = Fake::start(true, |_| MockReply::Break);
+    let other = follower();
+    let joined = follower();
     leader.set_page(page(&[&leader, &other, &joined]));
     let gateway = TestGateway::before(&[leader.addr, other.addr]);
     poll_known(&gateway, &[leader.addr, other.addr, joined.addr]);
@@ -74,7 +78,8 @@ fn a_member_that_was_removed_is_forgotten_and_a_configured_one_never_is() {
 
 #[test]
 fn a_configured_coordinator_is_not_known_a_second_time_by_the_address_that_it_advertises() {
-    let (leader, joined) = (Fake::start(true, |_| MockReply::Break), follower());
+    let leader = Fake::start(true, |_| MockReply::Break);
+    let joined = follower();
     leader.set_page(answer(
         200,
         &json!({"members": [
@@ -107,7 +112,8 @@ fn pages_that_make_no_sense_change_nothing() {
         ),
     ];
     let stands = |nonsense: &MockReply| {
-        let (leader, other) = (Fake::start(true, |_| answer(202, &json!({}))), follower());
+        let leader = Fake::start(true, |_| answer(202, &json!({})));
+        let other = follower();
         leader.set_page(answer(200, &json!({"members": [joined(&other.addr.to_string())]})));
         let gateway = TestGateway::before(&[leader.addr]);
         poll_known(&gateway, &[leader.addr, other.addr]);
@@ -136,7 +142,7 @@ fn pages_that_make_no_sense_change_nothing() {
 fn while_nobody_leads_the_members_are_asked_for_now_and_then_only() {
     let alone = follower();
     alone.set_page(page(&[&alone]));
-    let gateway = TestGateway::with_patience(&[alone.addr], Duration::from_millis(1_500));
+    let gateway = TestGateway::with_wait_limit(&[alone.addr], Duration::from_millis(1_500));
     let began = Instant::now();
     assert_eq!(gateway.submit(&[], BODY).status, 503);
     let most = 1 + began.elapsed().as_secs() / 2;

@@ -45,9 +45,10 @@ fn what_belongs_to_the_request_is_passed_on_and_what_belongs_to_a_connection_is_
         ("x-cluster-token", "guess"),
         ("te", "trailers"),
     ];
-    let answer = gateway.send("GET", "/api/v1/tasks?status=completed&cursor=a%2Fb", &headers, b"");
-    assert_eq!((answer.header("x-commit-index"), answer.header("x-hop")), (Some("812"), None));
-    assert_eq!(answer.header("x-request-id"), Some("mine-1"));
+    let response =
+        gateway.send("GET", "/api/v1/tasks?status=completed&cursor=a%2Fb", &headers, b"");
+    assert_eq!((response.header("x-commit-index"), response.header("x-hop")), (Some("812"), None));
+    assert_eq!(response.header("x-request-id"), Some("mine-1"));
     let seen = &fake.seen()[0];
     assert_eq!(seen.target, "/api/v1/tasks?status=completed&cursor=a%2Fb");
     assert_eq!(
@@ -76,8 +77,8 @@ fn the_api_key_is_passed_on_and_only_the_gateway_decides_whether_one_is_required
 #[test]
 fn a_request_without_an_id_gets_one_that_the_coordinator_sees_too() {
     let fake = echo();
-    let answer = TestGateway::before(&[fake.addr]).get("/api/v1/circuits");
-    let id = answer.header("x-request-id").unwrap();
+    let response = TestGateway::before(&[fake.addr]).get("/api/v1/circuits");
+    let id = response.header("x-request-id").unwrap();
     assert!(id.len() == 36, "{id}");
     assert_eq!(fake.seen()[0].header("x-request-id"), Some(id));
 }
@@ -101,18 +102,18 @@ fn a_trace_goes_on_behind_the_gateway_with_the_gateways_own_span() {
 fn head_is_answered_without_a_body() {
     let fake = echo();
     let gateway = TestGateway::before(&[fake.addr]);
-    let answer =
+    let response =
         raw(&gateway, b"HEAD /api/v1/circuits HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n");
-    assert!(answer.starts_with("HTTP/1.1 200 "), "{answer}");
-    assert!(answer.ends_with("\r\n\r\n"), "{answer}");
+    assert!(response.starts_with("HTTP/1.1 200 "), "{response}");
+    assert!(response.ends_with("\r\n\r\n"), "{response}");
 }
 
 #[test]
 fn a_body_above_the_limit_is_413_and_goes_nowhere() {
     let fake = echo();
     let gateway = TestGateway::before(&[fake.addr]);
-    let answer = gateway.submit(&[], &"x".repeat(BODY_LIMIT_BYTES + 1));
-    assert_eq!((answer.status, answer.problem_code().as_str()), (413, "body_too_large"));
+    let response = gateway.submit(&[], &"x".repeat(BODY_LIMIT_BYTES + 1));
+    assert_eq!((response.status, response.problem_code().as_str()), (413, "body_too_large"));
     let mut chunked = b"POST /api/v1/tasks/merkle HTTP/1.1\r\nhost: x\r\n\
         content-type: application/json\r\ntransfer-encoding: chunked\r\n\r\n"
         .to_vec();
@@ -122,8 +123,8 @@ fn a_body_above_the_limit_is_413_and_goes_nowhere() {
         chunked.extend_from_slice(b"\r\n");
     }
     chunked.extend_from_slice(b"0\r\n\r\n");
-    let answer = raw(&gateway, &chunked);
-    assert!(answer.starts_with("HTTP/1.1 413 "), "{answer}");
+    let response = raw(&gateway, &chunked);
+    assert!(response.starts_with("HTTP/1.1 413 "), "{response}");
     assert_eq!(fake.seen().len(), 0);
 }
 
@@ -160,8 +161,8 @@ fn a_request_with_two_ends_smuggles_nothing() {
         format!("{head}content-length : 0\r\n\r\n{hidden}"),
     ];
     for request in cases {
-        let answer = raw(&gateway, request.as_bytes());
-        assert!(answer.starts_with("HTTP/1.1 4"), "{request:?} gave {answer:?}");
+        let response = raw(&gateway, request.as_bytes());
+        assert!(response.starts_with("HTTP/1.1 4"), "{request:?} gave {response:?}");
         assert!(fake.seen().is_empty(), "{request:?} went through: {:?}", fake.seen());
     }
 }
@@ -230,6 +231,6 @@ fn a_gateway_that_drains_is_not_ready() {
     let gateway = TestGateway::before(&[echo().addr]);
     assert_eq!(gateway.get("/readyz").status, 200);
     gateway.readiness.set_draining();
-    let answer = gateway.get("/readyz");
-    assert_eq!((answer.status, answer.problem_code().as_str()), (503, "unavailable"));
+    let response = gateway.get("/readyz");
+    assert_eq!((response.status, response.problem_code().as_str()), (503, "unavailable"));
 }

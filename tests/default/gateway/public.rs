@@ -38,12 +38,12 @@ fn a_web_page_can_read_answers_only_if_its_origin_is_configured() {
         let cors_origins = origins.iter().map(|&origin| origin.to_owned()).collect();
         let http = HttpOptions { cors_origins, ..usual.http.clone() };
         let gateway = TestGateway::start(GatewayOptions { http, ..usual });
-        let answer = gateway.send("GET", "/api/v1/tasks", &[("origin", PAGE)], b"");
-        assert_eq!(answer.status, 200);
-        assert_eq!(answer.header("access-control-allow-origin"), allowed, "{origins:?}");
-        let credentials = allowed.and(answer.header("access-control-allow-credentials"));
+        let response = gateway.send("GET", "/api/v1/tasks", &[("origin", PAGE)], b"");
+        assert_eq!(response.status, 200);
+        assert_eq!(response.header("access-control-allow-origin"), allowed, "{origins:?}");
+        let credentials = allowed.and(response.header("access-control-allow-credentials"));
         assert_eq!(credentials.is_some(), has_credentials, "{origins:?}");
-        assert_eq!(answer.header("vary").is_some(), !origins.is_empty(), "{origins:?}");
+        assert_eq!(response.header("vary").is_some(), !origins.is_empty(), "{origins:?}");
     }
 }
 
@@ -64,8 +64,8 @@ fn a_browser_asks_for_permission_without_a_key() {
     let preflight = send("OPTIONS", PAGE);
     assert_eq!((preflight.status, preflight.header(allowed)), (200, Some(PAGE)));
     let refused = send("POST", PAGE);
-    for (answer, header) in [(&preflight, "allow"), (&refused, "expose")] {
-        let headers = answer.header(&format!("access-control-{header}-headers")).unwrap();
+    for (response, header) in [(&preflight, "allow"), (&refused, "expose")] {
+        let headers = response.header(&format!("access-control-{header}-headers")).unwrap();
         assert!(headers.contains("x-commit-index"), "{headers}");
     }
     let permitted = preflight.header("access-control-allow-headers").unwrap();
@@ -76,8 +76,8 @@ fn a_browser_asks_for_permission_without_a_key() {
         assert_eq!((foreign.status, foreign.header(allowed)), (401, None), "{method}");
     }
     let no_preflight = [("origin", PAGE), ("access-control-request-method", "no method")];
-    let answer = node.client.send("OPTIONS", "/api/v1/tasks", &no_preflight, b"").unwrap();
-    assert_eq!(answer.status, 401, "only a preflight needs no key");
+    let response = node.client.send("OPTIONS", "/api/v1/tasks", &no_preflight, b"").unwrap();
+    assert_eq!(response.status, 401, "only a preflight needs no key");
 }
 
 #[test]
@@ -112,9 +112,9 @@ fn the_audit_log_of_a_coordinator_has_the_address_of_the_gateways_client() {
     let headers = [("authorization", bearer.as_str()), ("x-forwarded-for", "203.0.113.9")];
     assert_eq!(gateway.post("/api/v1/keys", &headers, "{}").status, 400, "the key has no name");
     poll_until("the line in the audit log", || {
-        let is_it =
+        let is_wanted =
             |line: &str| line.contains("zkpnet::audit") && line.contains("client=203.0.113.9");
-        node.said().lines().any(is_it).then_some(())
+        node.said().lines().any(is_wanted).then_some(())
     });
 }
 
@@ -128,19 +128,20 @@ fn a_location_has_the_path_prefix_of_a_trusted_proxy_once() {
         let http = HttpOptions { trusted_proxies, ..usual.http.clone() };
         TestGateway::start(GatewayOptions { http, ..usual })
     });
-    let (path, body) = ("/api/v1/tasks/merkle", r#"{"leaves": ["0x1"], "leaf_index": 0}"#);
+    let path = "/api/v1/tasks/merkle";
+    let body = r#"{"leaves": ["0x1"], "leaf_index": 0}"#;
     let ignored = ["/", "zk", "//host", "/\\host", "/a/../b", "/a?b"].map(|sent| (sent, ""));
     for (sent, added) in [("/zk", "/zk"), ("/a/zk/", "/a/zk")].into_iter().chain(ignored) {
         let headers = [("x-forwarded-prefix", sent), ("idempotency-key", "one")];
         let direct = HttpClient::new(node.client.address().parse().unwrap());
-        for (answer, prefix) in [
+        for (response, prefix) in [
             (direct.post(path, &headers, body), added),
             (trusting.post(path, &headers, body), added),
             (wary.post(path, &headers, body), ""),
         ] {
-            let task = answer.body["task_id"].as_str().unwrap();
+            let task = response.body["task_id"].as_str().unwrap();
             let expected = format!("{prefix}/api/v1/tasks/{task}");
-            assert_eq!(answer.header("location"), Some(&*expected), "{sent}");
+            assert_eq!(response.header("location"), Some(&*expected), "{sent}");
         }
     }
 }
@@ -161,9 +162,9 @@ fn a_login_and_its_redirect_go_through_once() {
     let cookie = "zkpnet_login=x; Path=/; HttpOnly";
     let headers = vec![("location", "/tasks".to_owned()), ("set-cookie", cookie.to_owned())];
     let fake = Fake::start(true, move |_| MockReply::Http(303, headers.clone(), String::new()));
-    let answer = TestGateway::before(&[fake.addr]).send("POST", "/login", &[], b"key=zkp_x");
-    assert_eq!((answer.status, answer.header("location")), (303, Some("/tasks")));
-    assert_eq!(answer.header("set-cookie"), Some(cookie));
+    let response = TestGateway::before(&[fake.addr]).send("POST", "/login", &[], b"key=zkp_x");
+    assert_eq!((response.status, response.header("location")), (303, Some("/tasks")));
+    assert_eq!(response.header("set-cookie"), Some(cookie));
     assert_eq!(fake.seen().len(), 1);
 }
 
@@ -180,7 +181,7 @@ fn every_route_for_tenants_goes_through() {
         let concrete = |part: &'static str| if part.starts_with('{') { id } else { part };
         let target = path.split('/').map(concrete).collect::<Vec<_>>().join("/");
         let body: &[u8] = if *method == "GET" { b"" } else { b"{}" };
-        let answer = gateway.send(method, &target, &[("content-type", "application/json")], body);
-        assert!(![404, 405].contains(&answer.status), "{method} {path}: {}", answer.text);
+        let response = gateway.send(method, &target, &[("content-type", "application/json")], body);
+        assert!(![404, 405].contains(&response.status), "{method} {path}: {}", response.text);
     }
 }

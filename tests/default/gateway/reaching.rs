@@ -33,7 +33,8 @@ fn of_openssl(names: &[&str]) -> CertificateParams {
 
 impl SelfSigned {
     fn start(params: &CertificateParams, coordinator: &Fake) -> Self {
-        let (folder, pair) = (tempfile::tempdir().unwrap(), KeyPair::generate().unwrap());
+        let folder = tempfile::tempdir().unwrap();
+        let pair = KeyPair::generate().unwrap();
         let [certificate, key, log] = ["cert", "key", "log"].map(|name| folder.path().join(name));
         std::fs::write(&certificate, params.self_signed(&pair).unwrap().pem()).unwrap();
         std::fs::write(&key, pair.serialize_pem()).unwrap();
@@ -51,11 +52,13 @@ impl SelfSigned {
 
 /// Starts a gateway with settings that name files. Returns its address, too.
 fn gateway(coordinator: &str, files: &[(&str, &Path)], log: &Path) -> (Process, String) {
-    let (mut command, port) = (zkpnet(), free_port().to_string());
+    let mut command = zkpnet();
+    let port = free_port().to_string();
     command.args(["gateway", "--http-host", "127.0.0.1", "--http-port", &port]);
     command.args(["--coordinators", coordinator]);
     command.envs(files.iter().map(|(key, file)| (format!("ZKPNET_{key}"), file)));
-    let (process, address) = (Process::start(&mut command, log), format!("127.0.0.1:{port}"));
+    let process = Process::start(&mut command, log);
+    let address = format!("127.0.0.1:{port}");
     poll_until("the gateway to listen", || TcpStream::connect(&address).ok());
     (process, address)
 }

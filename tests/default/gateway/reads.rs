@@ -39,9 +39,9 @@ fn a_read_that_one_coordinator_cannot_answer_is_answered_by_another() {
         let good = Fake::start(true, |_| task("completed"));
         let gateway = TestGateway::before(&[bad.addr, good.addr]);
         for _ in 0..2 {
-            let answer = gateway.get(TASK);
+            let response = gateway.get(TASK);
             assert_eq!(
-                (answer.status, answer.json()["status"].as_str()),
+                (response.status, response.json()["status"].as_str()),
                 (200, Some("completed")),
                 "{reply:?}"
             );
@@ -68,12 +68,12 @@ fn a_coordinator_that_is_gone_costs_a_read_nothing_that_is_seen() {
 fn answers_that_make_no_sense_everywhere_are_a_503() {
     let fakes = [true, false]
         .map(|leads| Fake::start(leads, |_| MockReply::Raw(b"HTTP/1.1 2x0 OK\r\n\r\n".to_vec())));
-    let gateway = TestGateway::with_patience(
+    let gateway = TestGateway::with_wait_limit(
         &fakes.clone().map(|fake| fake.addr),
         Duration::from_millis(300),
     );
-    let answer = gateway.get(TASK);
-    assert_eq!((answer.status, answer.problem_code().as_str()), (503, "unavailable"));
+    let response = gateway.get(TASK);
+    assert_eq!((response.status, response.problem_code().as_str()), (503, "unavailable"));
     fakes[0].set_leader(false, 1);
     assert_eq!(gateway.get(TASK).problem_code(), "no_leader");
 }
@@ -118,8 +118,8 @@ fn a_wait_survives_the_death_of_its_coordinator_and_goes_on_with_what_is_left_of
     // The second request must not wait for this time again.
     std::thread::sleep(Duration::from_millis(300));
     dying.die();
-    let answer = waiting.join().unwrap();
-    assert_eq!((answer.status, answer.json()["status"].as_str()), (200, Some("completed")));
+    let response = waiting.join().unwrap();
+    assert_eq!((response.status, response.json()["status"].as_str()), (200, Some("completed")));
     let second = asked_wait_ms(&other.seen()[0].target);
     assert!(second + 300 <= first, "asked for {first} ms and then for {second} ms");
 }
@@ -130,8 +130,8 @@ fn a_wait_that_a_coordinator_cuts_short_goes_on_elsewhere_until_its_end() {
     let ending = Fake::start(true, |_| task("pending"));
     let gateway = TestGateway::before(&[ending.addr]);
     let began = Instant::now();
-    let answer = gateway.get(&format!("{TASK}?wait=1s&consistency=linearizable"));
-    assert_eq!((answer.status, answer.json()["status"].as_str()), (200, Some("pending")));
+    let response = gateway.get(&format!("{TASK}?wait=1s&consistency=linearizable"));
+    assert_eq!((response.status, response.json()["status"].as_str()), (200, Some("pending")));
     assert!(began.elapsed() >= Duration::from_secs(1), "it gave up early");
     let seen = ending.seen();
     assert!((2..60).contains(&seen.len()), "{} requests", seen.len());

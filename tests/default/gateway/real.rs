@@ -16,7 +16,8 @@ fn node(folder: &Path, port: &str) -> DevNode {
 
 #[test]
 fn a_task_goes_through_the_gateway_as_it_goes_to_a_node() {
-    let (folder, addr) = (tempfile::tempdir().unwrap(), Fake::nobody());
+    let folder = tempfile::tempdir().unwrap();
+    let addr = Fake::nobody();
     let _node = node(folder.path(), &addr.port().to_string());
     let gateway = TestGateway::before(&[addr]);
     let body = json!({"leaves": ["0xabc1"], "leaf_index": 0}).to_string();
@@ -36,20 +37,22 @@ fn a_task_goes_through_the_gateway_as_it_goes_to_a_node() {
 
 #[test]
 fn every_submission_counts_once_though_the_node_is_killed_under_them() {
-    let (folder, addr) = (tempfile::tempdir().unwrap(), Fake::nobody());
+    let folder = tempfile::tempdir().unwrap();
+    let addr = Fake::nobody();
     let port = addr.port().to_string();
     let mut running = node(folder.path(), &port);
-    let gateway = TestGateway::with_patience(&[addr], Duration::from_secs(60));
-    let (done, number) = (AtomicBool::new(false), AtomicU32::new(0));
+    let gateway = TestGateway::with_wait_limit(&[addr], Duration::from_secs(60));
+    let done = AtomicBool::new(false);
+    let number = AtomicU32::new(0);
     let (ids, running) = std::thread::scope(|scope| {
         let submit = || {
             let mut ids = Vec::new();
             while !done.load(Ordering::SeqCst) {
                 let leaf = format!("0x{:x}", 0x5000 + number.fetch_add(1, Ordering::SeqCst));
-                let answer =
+                let response =
                     gateway.submit(&[], &json!({"leaves": [leaf], "leaf_index": 0}).to_string());
-                assert_eq!(answer.status, 202, "{leaf}: {}", answer.text);
-                ids.push(answer.json()["task_id"].as_str().unwrap().to_owned());
+                assert_eq!(response.status, 202, "{leaf}: {}", response.text);
+                ids.push(response.json()["task_id"].as_str().unwrap().to_owned());
             }
             ids
         };
@@ -72,7 +75,8 @@ fn every_submission_counts_once_though_the_node_is_killed_under_them() {
 
 /// The ids of all tasks.
 fn stored(client: &Client) -> BTreeSet<String> {
-    let (mut ids, mut cursor) = (BTreeSet::new(), String::new());
+    let mut ids = BTreeSet::new();
+    let mut cursor = String::new();
     loop {
         let page = client.get(&format!("/api/v1/tasks?limit=500{cursor}")).unwrap().body;
         for task in page["tasks"].as_array().unwrap() {

@@ -17,7 +17,8 @@ struct Gateway {
 
 impl Gateway {
     fn before(coordinators: &[&Fake], failover_wait: &str) -> Self {
-        let addresses: Vec<String> = coordinators.iter().map(|it| it.addr.to_string()).collect();
+        let addresses: Vec<String> =
+            coordinators.iter().map(|coordinator| coordinator.addr.to_string()).collect();
         let settings = [
             ("ZKPNET_GATEWAY__COORDINATORS", addresses.join(",")),
             ("ZKPNET_GATEWAY__FAILOVER_WAIT", failover_wait.to_owned()),
@@ -35,7 +36,8 @@ impl Gateway {
     fn health_with(&self, code: &str) -> Value {
         poll_until(code, || {
             let health = self.client.get("/health").unwrap().body;
-            let is_there = health["findings"].as_array()?.iter().any(|it| it["code"] == code);
+            let is_there =
+                health["findings"].as_array()?.iter().any(|finding| finding["code"] == code);
             is_there.then_some(health)
         })
     }
@@ -46,9 +48,9 @@ fn unavailable(detail: &str) -> MockReply {
     MockReply::Http(503, headers, json!({"code": "unavailable", "detail": detail}).to_string())
 }
 
-fn assert_unavailable(answer: &Response, detail: &str) {
-    assert_eq!(answer.body, json!({"code": "unavailable", "detail": detail}));
-    assert_eq!((answer.status, answer.header("retry-after")), (503, Some("7")));
+fn assert_unavailable(response: &Response, detail: &str) {
+    assert_eq!(response.body, json!({"code": "unavailable", "detail": detail}));
+    assert_eq!((response.status, response.header("retry-after")), (503, Some("7")));
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use crate::gateway::fake::{Fake, problem};
 use crate::gateway::support::http::EventStream;
-use crate::gateway::support::lab::{Entrance, Lab, Place, submit_until_taken};
+use crate::gateway::support::lab::{Host, JoinMode, Lab, submit_until_taken};
 use crate::gateway::support::{Client, Process, poll_until};
 use crate::gateway::test_gateway::TestGateway;
 use std::collections::BTreeMap;
@@ -20,7 +20,8 @@ fn completions(
     mut stream: EventStream,
     has_begun: &Barrier,
 ) -> BTreeMap<String, u32> {
-    let (mut completed, mut last_id) = (BTreeMap::new(), String::new());
+    let mut completed = BTreeMap::new();
+    let mut last_id = String::new();
     let mut next = stream.next();
     has_begun.wait();
     loop {
@@ -40,8 +41,8 @@ fn completions(
     }
 }
 
-fn leads(place: &Place) -> bool {
-    let health = place.client().get("/health");
+fn leads(host: &Host) -> bool {
+    let health = host.client().get("/health");
     health.is_ok_and(|health| health.body["raft"]["is_leader"] == true)
 }
 
@@ -49,22 +50,22 @@ fn leads(place: &Place) -> bool {
 #[ignore = "is slow"]
 fn no_event_is_lost_or_repeated_though_the_leader_is_killed() {
     let lab = Lab::new();
-    let places = lab.places(3, "data");
-    let founds = Entrance::Founds(&places);
+    let hosts = lab.hosts(3, "data");
+    let founds = JoinMode::Founds(&hosts);
     let mut running: Vec<Process> =
-        places.iter().map(|place| lab.coordinator(place, &founds)).collect();
-    places.iter().for_each(|place| lab.ready(place));
-    let _worker = lab.worker(&places);
+        hosts.iter().map(|host| lab.coordinator(host, &founds)).collect();
+    hosts.iter().for_each(|host| lab.ready(host));
+    let _worker = lab.worker(&hosts);
     let addrs: Vec<SocketAddr> =
-        places.iter().map(|place| SocketAddr::from(([127, 0, 0, 1], place.http))).collect();
-    let gateway = TestGateway::with_patience(&addrs, Duration::from_secs(60));
+        hosts.iter().map(|host| SocketAddr::from(([127, 0, 0, 1], host.http))).collect();
+    let gateway = TestGateway::with_wait_limit(&addrs, Duration::from_secs(60));
     poll_until("all coordinators to be in use", || {
         (gateway.get("/health").json()["status"] == "healthy").then_some(())
     });
     let client = &Client::new(&gateway.addr.to_string());
 
     // The gateway spreads reads over the coordinators, so one of these streams is the leader's.
-    let streams = places.iter().map(|_| client.events(EVENTS, &[]).unwrap());
+    let streams = hosts.iter().map(|_| client.events(EVENTS, &[]).unwrap());
     let streams: Vec<EventStream> = streams.collect();
     let has_begun = &Barrier::new(streams.len() + 1);
     std::thread::scope(|scope| {
@@ -74,7 +75,7 @@ fn no_event_is_lost_or_repeated_though_the_leader_is_killed() {
         let mut tasks: Vec<String> =
             (0..half).map(|number| submit_until_taken(client, number)).collect();
         has_begun.wait();
-        let leader = poll_until("a leader", || places.iter().position(leads));
+        let leader = poll_until("a leader", || hosts.iter().position(leads));
         running.remove(leader).kill();
         tasks.extend((half..TASKS as u64).map(|number| submit_until_taken(client, number)));
         let expected: BTreeMap<String, u32> =
@@ -94,11 +95,11 @@ fn an_event_source_is_told_to_come_again_and_programs_get_the_error() {
     ];
     let busy = Fake::start(true, |_| problem(429, "limit_reached"));
     for (coordinator, status) in [(Fake::nobody(), 503), (busy.addr, 429)] {
-        let gateway = TestGateway::with_patience(&[coordinator], Duration::from_millis(500));
-        let answer = gateway.send("GET", EVENTS, &source, b"");
-        let kind = answer.header("content-type");
-        assert_eq!((answer.status, kind), (200, Some("text/event-stream")), "{}", answer.text);
-        assert_eq!(answer.text, format!(": status {status}\nretry: 1000\n"));
+        let gateway = TestGateway::with_wait_limit(&[coordinator], Duration::from_millis(500));
+        let response = gateway.send("GET", EVENTS, &source, b"");
+        let kind = response.header("content-type");
+        assert_eq!((response.status, kind), (200, Some("text/event-stream")), "{}", response.text);
+        assert_eq!(response.text, format!(": status {status}\nretry: 1000\n"));
         assert_eq!(gateway.send("GET", EVENTS, &source[..2], b"").status, status);
     }
     // A coordinator that saw an `EventSource` would hide its refusal from the gateway.

@@ -33,7 +33,7 @@ impl TestGateway {
         Self::start(options(coordinators))
     }
 
-    pub(crate) fn with_patience(coordinators: &[SocketAddr], failover_wait: Duration) -> Self {
+    pub(crate) fn with_wait_limit(coordinators: &[SocketAddr], failover_wait: Duration) -> Self {
         Self::start(GatewayOptions { failover_wait, ..options(coordinators) })
     }
 

@@ -66,7 +66,7 @@ fn a_wait_that_cannot_go_on_gives_the_response_to_the_submission() {
     for read in reads {
         let reply = read.clone();
         let leader = leader(move |_| reply.clone());
-        let gateway = TestGateway::with_patience(&[leader.addr], Duration::from_secs(1));
+        let gateway = TestGateway::with_wait_limit(&[leader.addr], Duration::from_secs(1));
         let stored = gateway.post(&format!("{PROVE}?wait=100ms"), &[], "{}");
         assert_eq!((stored.status, &stored.json()["task_id"]), (202, &json!(TASK)), "{read:?}");
     }
@@ -133,7 +133,8 @@ fn a_command_whose_wait_fails_tells_the_id() {
         let printed: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
         assert_eq!(printed["task_id"], TASK);
     }
-    let (server, log) = (leader(|_| MockReply::Hang), tempfile::NamedTempFile::new().unwrap());
+    let server = leader(|_| MockReply::Hang);
+    let log = tempfile::NamedTempFile::new().unwrap();
     let line = format!("task retry 1 --wait 5m --server {}", server.addr);
     let mut waiting = Process::start(zkpnet().args(line.split(' ')), log.path());
     server.wait_for(2);

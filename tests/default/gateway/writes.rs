@@ -12,10 +12,11 @@ const BODY: &str = r#"{"leaves":["0x1"],"leaf_index":0}"#;
 
 /// A leader that stores every submission. It does `first` instead of answering the first one.
 fn forgetful_leader(stored: &Stored, first: MockReply) -> Fake {
-    let (stored, times) = (stored.clone(), AtomicUsize::new(0));
+    let stored = stored.clone();
+    let times = AtomicUsize::new(0);
     Fake::start(true, move |seen| {
-        let answer = stored.submit(seen);
-        if times.fetch_add(1, Ordering::SeqCst) == 0 { first.clone() } else { answer }
+        let response = stored.submit(seen);
+        if times.fetch_add(1, Ordering::SeqCst) == 0 { first.clone() } else { response }
     })
 }
 
@@ -37,9 +38,9 @@ fn a_submission_whose_answer_is_lost_is_repeated_and_counts_once() {
     for first in broken {
         let stored = Stored::default();
         let leader = forgetful_leader(&stored, first.clone());
-        let answer = TestGateway::before(&[leader.addr]).submit(&[], BODY);
-        assert_eq!(answer.status, 202, "{first:?}: {}", answer.text);
-        assert_eq!(answer.json()["task_id"], "task-0");
+        let response = TestGateway::before(&[leader.addr]).submit(&[], BODY);
+        assert_eq!(response.status, 202, "{first:?}: {}", response.text);
+        assert_eq!(response.json()["task_id"], "task-0");
         let seen = leader.seen();
         assert_eq!((seen.len(), stored.count()), (2, 1), "{first:?}");
         assert_eq!(seen[0].header("idempotency-key"), seen[1].header("idempotency-key"));
@@ -52,8 +53,8 @@ fn a_submission_whose_answer_is_lost_is_repeated_and_counts_once() {
 fn a_request_for_an_api_key_is_not_repeated_when_its_answer_is_lost() {
     for path in ["/api/v1/keys", "/api/v1/keys/00000000000000ff/rotate"] {
         let leader = Fake::start(true, |_| MockReply::Break);
-        let answer = TestGateway::before(&[leader.addr]).post(path, &[], "{}");
-        assert_eq!((answer.status, answer.problem_code().as_str()), (503, "outcome_unknown"));
+        let response = TestGateway::before(&[leader.addr]).post(path, &[], "{}");
+        assert_eq!((response.status, response.problem_code().as_str()), (503, "outcome_unknown"));
         assert_eq!(leader.seen().len(), 1, "{path}");
     }
 }
@@ -96,7 +97,8 @@ fn a_submission_follows_the_leader_when_it_moves() {
 #[test]
 fn a_leader_that_dies_is_replaced_without_a_word_to_the_client() {
     let stored = Stored::default();
-    let (of_old, of_new) = (stored.clone(), stored.clone());
+    let of_old = stored.clone();
+    let of_new = stored.clone();
     let old = Fake::start(true, move |seen| of_old.submit(seen));
     let new = Fake::start(false, move |seen| of_new.submit(seen));
     let gateway = TestGateway::before(&[old.addr, new.addr]);
@@ -117,7 +119,8 @@ fn a_leader_that_dies_is_replaced_without_a_word_to_the_client() {
 #[test]
 fn a_leader_that_hangs_is_left_when_another_leads() {
     let stored = Stored::default();
-    let (of_old, of_new) = (stored.clone(), stored.clone());
+    let of_old = stored.clone();
+    let of_new = stored.clone();
     let old = Fake::start(true, move |seen| {
         of_old.submit(seen);
         MockReply::Hang
@@ -130,8 +133,8 @@ fn a_leader_that_hangs_is_left_when_another_leads() {
     });
     old.wait_for(1);
     new.set_leader(true, 2);
-    let (began, answer) = asking.join().unwrap();
-    assert_eq!((answer.status, answer.json()["task_id"].as_str()), (202, Some("task-0")));
+    let (began, response) = asking.join().unwrap();
+    assert_eq!((response.status, response.json()["task_id"].as_str()), (202, Some("task-0")));
     assert_eq!(stored.count(), 1);
     assert!(
         began.elapsed() < Duration::from_secs(15),
@@ -144,7 +147,8 @@ fn a_leader_that_is_frozen_does_not_delay_the_search_for_the_next_one() {
     // Waiting until the old leader's health request has failed would alone take a second.
     assert_can_be_within(Duration::from_millis(1_300), || {
         let stored = Stored::default();
-        let (of_old, of_new) = (stored.clone(), stored.clone());
+        let of_old = stored.clone();
+        let of_new = stored.clone();
         let old = Fake::start(true, move |seen| of_old.submit(seen));
         let new = Fake::start(false, move |seen| of_new.submit(seen));
         let gateway = TestGateway::before(&[old.addr, new.addr]);
@@ -173,9 +177,9 @@ fn a_coordinator_of_another_cluster_gets_no_request() {
     stranger.set_leader(true, 9);
     [&leader, &follower].iter().for_each(|fake| fake.set_cluster("old"));
     stranger.set_cluster("new");
-    let patience = Duration::from_secs(1);
+    let wait_limit = Duration::from_secs(1);
     let gateway =
-        TestGateway::with_patience(&[stranger.addr, leader.addr, follower.addr], patience);
+        TestGateway::with_wait_limit(&[stranger.addr, leader.addr, follower.addr], wait_limit);
     for _ in 0..6 {
         assert_eq!(gateway.get("/api/v1/tasks/01890a5d-ac96-774b-bcce-b302099a8057").status, 200);
     }
@@ -193,15 +197,15 @@ fn a_coordinator_of_another_cluster_gets_no_request() {
 
 #[test]
 fn without_a_leader_a_write_is_503_with_retry_after_within_the_patience() {
-    let patience = Duration::from_secs(1);
+    let wait_limit = Duration::from_secs(1);
     let follower = Fake::start(false, |_| MockReply::Break);
     for coordinators in [vec![Fake::nobody(), Fake::nobody()], vec![follower.addr]] {
-        let gateway = TestGateway::with_patience(&coordinators, patience);
+        let gateway = TestGateway::with_wait_limit(&coordinators, wait_limit);
         let began = Instant::now();
-        let answer = gateway.submit(&[], BODY);
-        assert_eq!((answer.status, answer.problem_code().as_str()), (503, "no_leader"));
-        assert_eq!(answer.header("retry-after"), Some("1"));
-        assert!((patience..patience * 8).contains(&began.elapsed()), "{:?}", began.elapsed());
+        let response = gateway.submit(&[], BODY);
+        assert_eq!((response.status, response.problem_code().as_str()), (503, "no_leader"));
+        assert_eq!(response.header("retry-after"), Some("1"));
+        assert!((wait_limit..wait_limit * 8).contains(&began.elapsed()), "{:?}", began.elapsed());
     }
     assert!(follower.seen().is_empty(), "a follower was asked to write");
 }
@@ -209,9 +213,9 @@ fn without_a_leader_a_write_is_503_with_retry_after_within_the_patience() {
 #[test]
 fn a_write_that_was_lost_with_its_cluster_is_not_said_to_be_undone() {
     let leader = Fake::start(true, |_| MockReply::Break);
-    let gateway = TestGateway::with_patience(&[leader.addr], Duration::from_secs(1));
-    let answer = gateway.submit(&[], BODY);
-    assert_eq!((answer.status, answer.problem_code().as_str()), (503, "outcome_unknown"));
+    let gateway = TestGateway::with_wait_limit(&[leader.addr], Duration::from_secs(1));
+    let response = gateway.submit(&[], BODY);
+    assert_eq!((response.status, response.problem_code().as_str()), (503, "outcome_unknown"));
 }
 
 #[test]
@@ -221,9 +225,9 @@ fn a_refusal_after_an_unknown_outcome_is_not_the_last_word() {
         0 => MockReply::Break,
         _ => problem(429, "limit_reached"),
     });
-    let gateway = TestGateway::with_patience(&[leader.addr], Duration::from_secs(1));
-    let answer = gateway.submit(&[], BODY);
-    assert_eq!((answer.status, answer.problem_code().as_str()), (503, "outcome_unknown"));
+    let gateway = TestGateway::with_wait_limit(&[leader.addr], Duration::from_secs(1));
+    let response = gateway.submit(&[], BODY);
+    assert_eq!((response.status, response.problem_code().as_str()), (503, "outcome_unknown"));
 }
 
 #[test]
@@ -232,8 +236,8 @@ fn a_refusal_is_passed_on_and_not_repeated() {
         [(400, "invalid_field"), (429, "limit_reached"), (503, "overloaded"), (500, "internal")]
     {
         let leader = Fake::start(true, move |_| problem(status, code));
-        let answer = TestGateway::before(&[leader.addr]).submit(&[], BODY);
-        assert_eq!((answer.status, answer.json()["code"].as_str()), (status, Some(code)));
+        let response = TestGateway::before(&[leader.addr]).submit(&[], BODY);
+        assert_eq!((response.status, response.json()["code"].as_str()), (status, Some(code)));
         assert_eq!(leader.seen().len(), 1, "{code}");
     }
 }

@@ -117,7 +117,8 @@ fn every_finding_raises_exactly_one_alert() {
         )
     };
     let tests = [Finding::warning, Finding::fault].map(|new: fn(&str, &'static str) -> Finding| {
-        let (inputs, checks): (Vec<_>, Vec<_>) = KINDS.iter().map(|it| case(new(it.0, ""))).unzip();
+        let (inputs, checks): (Vec<_>, Vec<_>) =
+            KINDS.iter().map(|kind| case(new(kind.0, ""))).unzip();
         json!({"interval": "1m", "input_series": inputs, "promql_expr_test": checks})
     });
     let file = tempfile::NamedTempFile::new().unwrap();

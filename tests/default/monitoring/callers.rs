@@ -3,7 +3,7 @@
 use crate::monitoring::findings::{
     AGE_CHECK, CRITICAL, add_circuit, command, degraded_but_ready, until_healthy,
 };
-use crate::monitoring::support::lab::{Entrance, Lab};
+use crate::monitoring::support::lab::{JoinMode, Lab};
 use crate::monitoring::support::programs::{digest, write_script};
 use crate::monitoring::support::{Client, Process, Response, poll_until, succeeded, zkpnet};
 use serde_json::Value;
@@ -24,21 +24,24 @@ struct Service {
 impl Service {
     fn start(wait_max: &str, seconds_per_proof: &str) -> Self {
         let lab = Lab::new();
-        let places = lab.places(1, "data");
+        let hosts = lab.hosts(1, "data");
         let settings = [
             ("ZKPNET_HTTP__WAIT_MAX", wait_max.into()),
             ("ZKPNET_CLUSTER__WORKER_WAIT", "3s".into()),
         ];
-        let coordinator = lab.coordinator_with(&places[0], &Entrance::Founds(&places), &settings);
-        lab.ready(&places[0]);
-        add_circuit(&lab, &places[0], "token");
+        let coordinator = lab.coordinator_with(&hosts[0], &JoinMode::Founds(&hosts), &settings);
+        lab.ready(&hosts[0]);
+        add_circuit(&lab, &hosts[0], "token");
         let key = succeeded(&mut command(
             &lab,
-            &places[0],
+            &hosts[0],
             &["keys", "create", "front", "--circuit", "age"],
         ));
-        let (prover, hold, zkpnet) = (lab.path("prover"), lab.path("hold"), zkpnet());
-        let (hold, zkpnet) = (hold.display(), zkpnet.get_program().display());
+        let prover = lab.path("prover");
+        let hold = lab.path("hold");
+        let zkpnet = zkpnet();
+        let hold = hold.display();
+        let zkpnet = zkpnet.get_program().display();
         write_script(
             &prover,
             &format!(
@@ -49,8 +52,8 @@ impl Service {
         let digest = digest(&path(AGE_CHECK).join("circuit.zkey"));
         let programs =
             [("ZKPNET_WORKER__PROGRAMS", format!("digest={digest};prover={}", prover.display()))];
-        let worker = lab.worker_with("worker", &places, &programs).0;
-        let (mut gateway, outer) = lab.gateway(&places, &settings[..1]);
+        let worker = lab.worker_with("worker", &hosts, &programs).0;
+        let (mut gateway, outer) = lab.gateway(&hosts, &settings[..1]);
         gateway.until_ready(&outer);
         let inputs = fs::read_to_string(path(AGE_CHECK).join("input.json")).unwrap();
         let calls = [
@@ -62,7 +65,7 @@ impl Service {
         ];
         let service = Self {
             _processes: [coordinator, gateway, worker],
-            doors: [places[0].client(), outer],
+            doors: [hosts[0].client(), outer],
             calls,
             lab,
         };
@@ -77,7 +80,8 @@ impl Service {
 
     /// Makes a call, and disconnects when its task exists. Returns when that is cancelled.
     fn leave(&self, door: usize, route: usize, header: &str) {
-        let ((path, body), address) = (&self.calls[route], self.doors[door].address());
+        let (path, body) = &self.calls[route];
+        let address = self.doors[door].address();
         let mut stream = TcpStream::connect(address).unwrap();
         let head = format!("Host: {address}\r\n{header}Content-Length: {}", body.len());
         write!(stream, "POST {path} HTTP/1.1\r\n{head}\r\n\r\n{body}").unwrap();
@@ -94,7 +98,11 @@ impl Service {
 
     fn finding(&self, codes: &[&str]) -> Option<Value> {
         let findings = self.doors[0].get("/health").unwrap().body["findings"].take();
-        findings.as_array()?.iter().find(|it| codes.iter().any(|code| it["code"] == *code)).cloned()
+        findings
+            .as_array()?
+            .iter()
+            .find(|finding| codes.iter().any(|code| finding["code"] == *code))
+            .cloned()
     }
 }
 

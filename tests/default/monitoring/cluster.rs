@@ -2,7 +2,7 @@
 //! a test needs one.
 
 use crate::monitoring::postgres::{Postgres, PostgresOptions};
-use crate::monitoring::support::lab::{Entrance, Lab, Place, proved};
+use crate::monitoring::support::lab::{Host, JoinMode, Lab, proved};
 use crate::monitoring::support::{Client, LIMIT, Process, poll_until};
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -26,7 +26,7 @@ const DATABASE: &str = "zkp_network";
 /// The processes of a cluster by name; killed when dropped.
 pub(crate) struct Cluster {
     running: BTreeMap<String, Process>,
-    places: Vec<Place>,
+    hosts: Vec<Host>,
     /// Settings of every process.
     settings: Vec<(&'static str, String)>,
     lab: Lab,
@@ -43,25 +43,25 @@ impl Cluster {
         of_coordinators: &[(&'static str, String)],
     ) -> Self {
         let lab = Lab::new();
-        let places = lab.places(count, "data");
+        let hosts = lab.hosts(count, "data");
         let own = [settings, of_coordinators].concat();
-        let founds = Entrance::Founds(&places);
-        let start = |place: &Place| lab.coordinator_with(place, &founds, &own);
+        let founds = JoinMode::Founds(&hosts);
+        let start = |host: &Host| lab.coordinator_with(host, &founds, &own);
         let mut running: BTreeMap<String, Process> =
-            places.iter().map(|place| (place.name.clone(), start(place))).collect();
-        let coordinators: Vec<Client> = places.iter().map(Place::client).collect();
+            hosts.iter().map(|host| (host.name.clone(), start(host))).collect();
+        let coordinators: Vec<Client> = hosts.iter().map(Host::client).collect();
         for (process, client) in running.values_mut().zip(&coordinators) {
             process.until_ready(client);
         }
-        let (mut process, gateway) = lab.gateway(&places, settings);
+        let (mut process, gateway) = lab.gateway(&hosts, settings);
         process.until_ready(&gateway);
         running.insert("gateway".to_owned(), process);
-        Self { running, places, settings: settings.to_vec(), lab, coordinators, gateway }
+        Self { running, hosts, settings: settings.to_vec(), lab, coordinators, gateway }
     }
 
     /// Starts a worker, and waits until it is ready.
     pub(crate) fn start_worker(&mut self) -> Client {
-        let (mut process, client) = self.lab.worker_with("worker-1", &self.places, &self.settings);
+        let (mut process, client) = self.lab.worker_with("worker-1", &self.hosts, &self.settings);
         process.until_ready(&client);
         self.running.insert("worker-1".to_owned(), process);
         client
@@ -78,8 +78,8 @@ pub(crate) fn page(client: &Client) -> String {
 
 pub(crate) fn submit(gateway: &Client, headers: &[(&str, &str)], leaf: &str) -> (u16, String) {
     let body = json!({"leaves": [leaf], "leaf_index": 0});
-    let answer = gateway.post("/api/v1/tasks/merkle", headers, &body).unwrap();
-    (answer.status, answer.body["task_id"].as_str().unwrap_or_default().to_owned())
+    let response = gateway.post("/api/v1/tasks/merkle", headers, &body).unwrap();
+    (response.status, response.body["task_id"].as_str().unwrap_or_default().to_owned())
 }
 
 pub(crate) fn gather() -> Pages {

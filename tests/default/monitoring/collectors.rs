@@ -25,7 +25,8 @@ fn trace(node: &DevNode, expected: [u64; 2]) {
     node.client.get("/api/v1/circuits").unwrap();
     poll_until("the span to be counted", || {
         let page = node.client.get("/metrics").unwrap().text;
-        let count = |it| metric(&page, &format!("zkpnet_trace_spans_total{{outcome=\"{it}\"}}"));
+        let count =
+            |outcome| metric(&page, &format!("zkpnet_trace_spans_total{{outcome=\"{outcome}\"}}"));
         (["exported", "failed"].map(count) == expected).then_some(())
     });
 }
@@ -33,7 +34,7 @@ fn trace(node: &DevNode, expected: [u64; 2]) {
 #[test]
 #[ignore = "is slow"]
 fn a_batch_is_repeated_only_where_otlp_allows_it_and_its_credentials_reach_no_log() {
-    let mut answers = [
+    let mut responses = [
         ("400 Bad Request", "Bearer hunter2 is wrong"),
         ("500 Broken", ""),
         // A partial success with one rejected span.
@@ -45,7 +46,7 @@ fn a_batch_is_repeated_only_where_otlp_allows_it_and_its_credentials_reach_no_lo
     let (arrivals, times) = mpsc::channel();
     let collector = HttpsServer::start(move |_| {
         let _ = arrivals.send(Instant::now());
-        answers.next().unwrap_or(("200 OK", ""))
+        responses.next().unwrap_or(("200 OK", ""))
     });
     let folder = tempfile::tempdir().unwrap();
     let node = node(&folder, &collector, collector.ca_file());

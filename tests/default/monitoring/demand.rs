@@ -15,8 +15,8 @@ fn submit(client: &Client, deadline_seconds: u64) -> Option<String> {
     let inputs: Value =
         serde_json::from_slice(&fs::read(path(AGE_CHECK).join("input.json")).unwrap()).unwrap();
     let body = json!({"inputs": inputs, "deadline_seconds": deadline_seconds});
-    let answer = client.post("/api/v1/circuits/age/prove", &[], &body).ok()?;
-    answer.body["task_id"].as_str().map(str::to_owned)
+    let response = client.post("/api/v1/circuits/age/prove", &[], &body).ok()?;
+    response.body["task_id"].as_str().map(str::to_owned)
 }
 
 /// Lets one task after the other expire, until `observer` has the finding while none waits.
@@ -24,7 +24,7 @@ fn expire_until(client: &Client, observer: &Client, code: &str) {
     poll_until(code, || {
         let task = client.get(&format!("/api/v1/tasks/{}?wait=30s", submit(client, 1)?)).ok()?;
         let health = observer.get("/health").ok()?.body;
-        let is_found = health["findings"].as_array()?.iter().any(|it| it["code"] == code);
+        let is_found = health["findings"].as_array()?.iter().any(|finding| finding["code"] == code);
         (task.body["status"] == "failed" && is_found).then_some(())
     });
 }
@@ -51,12 +51,13 @@ fn every_member_reports_tasks_that_expire_without_a_worker_until_they_cease() {
 #[cfg_attr(target_os = "linux", ignore = "is slow")]
 fn a_worker_that_is_stuck_or_lacks_the_program_serves_no_task() {
     let monitored = MonitoredNode::start(&[("ZKPNET_CLUSTER__WORKER_WAIT", "3s".into())]);
-    let (lab, client) = (&monitored.lab, monitored.client());
-    let files = ["zkey", "r1cs", "sym"].map(|it| path(AGE_CHECK).join(format!("circuit.{it}")));
-    succeeded(
-        command(lab, &monitored.places[0], &["circuit", "add", "--name", "age"]).args(&files),
-    );
-    let (program, digest) = (lab.path("stuck"), digest(&files[1]));
+    let lab = &monitored.lab;
+    let client = monitored.client();
+    let files = ["zkey", "r1cs", "sym"]
+        .map(|extension| path(AGE_CHECK).join(format!("circuit.{extension}")));
+    succeeded(command(lab, &monitored.hosts[0], &["circuit", "add", "--name", "age"]).args(&files));
+    let program = lab.path("stuck");
+    let digest = digest(&files[1]);
     // It ends with the test's folder.
     write_script(&program, "while [ -e \"$0\" ]; do sleep 1; done");
     let programs = format!("digest={digest};witness={};memory_bytes_max=200MiB", program.display());
@@ -68,9 +69,9 @@ fn a_worker_that_is_stuck_or_lacks_the_program_serves_no_task() {
         )
     };
 
-    let (mut without, of_worker) = lab.worker_with("without", &monitored.places, &[]);
+    let (mut without, of_worker) = lab.worker_with("without", &monitored.hosts, &[]);
     without.until_ready(&of_worker);
-    let with = lab.worker_with("with", &monitored.places, &settings).0;
+    let with = lab.worker_with("with", &monitored.hosts, &settings).0;
     poll_until("a task that occupies the worker", || submit(&client, 3_600));
     expire_until(&client, &client, "tasks_failing");
 
@@ -82,7 +83,7 @@ fn a_worker_that_is_stuck_or_lacks_the_program_serves_no_task() {
         said_with(1, &monitored.run(&["cluster", "status", "--strict"]))
             .contains("witness program")
     );
-    let _with = lab.worker_with("with", &monitored.places, &settings);
+    let _with = lab.worker_with("with", &monitored.hosts, &settings);
     until_healthy(&client);
     poll_until("a suitable worker", || (workers() > 0).then_some(()));
 }

@@ -1,6 +1,6 @@
 //! `/health`, `cluster status`, `doctor` and `explain` say what a client experiences.
 
-use crate::monitoring::support::lab::{Entrance, Lab, Place, proved, submit_until_taken};
+use crate::monitoring::support::lab::{Host, JoinMode, Lab, proved, submit_until_taken};
 use crate::monitoring::support::programs::digest;
 use crate::monitoring::support::{
     Client, Process, Response, metric, poll_until, said, said_with, succeeded, zkpnet,
@@ -22,36 +22,36 @@ pub(crate) struct MonitoredNode {
     coordinator: Process,
     _gateway: Process,
     gateway: Client,
-    pub(crate) places: Vec<Place>,
+    pub(crate) hosts: Vec<Host>,
     pub(crate) lab: Lab,
 }
 
 impl MonitoredNode {
     pub(crate) fn start(settings: &[(&str, String)]) -> Self {
         let lab = Lab::new();
-        let places = lab.places(1, "data");
+        let hosts = lab.hosts(1, "data");
         let settings = [&[("ZKPNET_CLUSTER__WORKER_WAIT", "0ms".to_owned())], settings].concat();
-        let coordinator = lab.coordinator_with(&places[0], &Entrance::Founds(&places), &settings);
-        lab.ready(&places[0]);
+        let coordinator = lab.coordinator_with(&hosts[0], &JoinMode::Founds(&hosts), &settings);
+        lab.ready(&hosts[0]);
         poll_until("rules that record large inputs", || {
-            let page = places[0].client().get("/api/v1/cluster").ok()?.body;
+            let page = hosts[0].client().get("/api/v1/cluster").ok()?.body;
             (page["ledger_rules"].as_u64()? >= 6).then_some(())
         });
-        let (mut process, gateway) = lab.gateway(&places, &[]);
+        let (mut process, gateway) = lab.gateway(&hosts, &[]);
         process.until_ready(&gateway);
-        Self { coordinator, _gateway: process, gateway, places, lab }
+        Self { coordinator, _gateway: process, gateway, hosts, lab }
     }
 
     pub(crate) fn client(&self) -> Client {
-        self.places[0].client()
+        self.hosts[0].client()
     }
 
     pub(crate) fn run(&self, args: &[&str]) -> Output {
-        command(&self.lab, &self.places[0], args).bounded_output().unwrap()
+        command(&self.lab, &self.hosts[0], args).bounded_output().unwrap()
     }
 
     fn add_circuit(&self, credentials: &str) {
-        add_circuit(&self.lab, &self.places[0], credentials);
+        add_circuit(&self.lab, &self.hosts[0], credentials);
     }
 
     /// Submits an input that has so many more bytes than it needs.
@@ -74,7 +74,7 @@ impl MonitoredNode {
         assert!(status.split("NOT HEALTHY: ").nth(1).unwrap().contains(text), "{status}");
         let doctor = said(&self.run(&["doctor"]));
         assert!(
-            doctor.lines().any(|it| it.starts_with("warning") && it.contains(text)),
+            doctor.lines().any(|line| line.starts_with("warning") && line.contains(text)),
             "{doctor}"
         );
         // The script of a rolling restart goes on.
@@ -85,9 +85,9 @@ impl MonitoredNode {
 }
 
 /// Adds the circuit `age` with the credentials in this file.
-pub(crate) fn add_circuit(lab: &Lab, place: &Place, credentials: &str) {
+pub(crate) fn add_circuit(lab: &Lab, host: &Host, credentials: &str) {
     let mut add = zkpnet();
-    add.args(["circuit", "add", "--name", "age", "--server", &place.server()]);
+    add.args(["circuit", "add", "--name", "age", "--server", &host.server()]);
     add.args(["circuit.zkey", "own.wasm"].map(|file| path(AGE_CHECK).join(file)));
     succeeded(add.arg("--token-file").arg(lab.path(credentials)));
 }
@@ -96,7 +96,8 @@ pub(crate) fn add_circuit(lab: &Lab, place: &Place, credentials: &str) {
 pub(crate) fn degraded_but_ready(client: &Client, code: &str, severity: u64) -> Value {
     poll_until(code, || {
         let health = client.get("/health").ok()?.body;
-        let finding = health["findings"].as_array()?.iter().find(|it| it["code"] == code)?;
+        let finding =
+            health["findings"].as_array()?.iter().find(|finding| finding["code"] == code)?;
         let series = format!("zkpnet_finding_severity{{code=\"{code}\"}} ");
         let is_so = health["status"] == "degraded"
             && finding["affects_clients"] == (severity == CRITICAL)
@@ -112,9 +113,9 @@ pub(crate) fn until_healthy(client: &Client) {
     });
 }
 
-pub(crate) fn command(lab: &Lab, place: &Place, args: &[&str]) -> Command {
+pub(crate) fn command(lab: &Lab, host: &Host, args: &[&str]) -> Command {
     let mut command = zkpnet();
-    command.args(args).args(["--server", &place.server(), "--token-file"]).arg(lab.path("token"));
+    command.args(args).args(["--server", &host.server(), "--token-file"]).arg(lab.path("token"));
     command
 }
 
@@ -126,7 +127,7 @@ fn a_worker_that_keeps_returning_tasks_does_not_count_as_available() {
     let folder = monitored.lab.path("worker");
     let settings = [("ZKPNET_STORAGE__DATA_DIR", folder.display().to_string())];
     let (mut worker, of_worker) =
-        monitored.lab.worker_with("worker-1", &monitored.places, &settings);
+        monitored.lab.worker_with("worker-1", &monitored.hosts, &settings);
     worker.until_ready(&of_worker);
     // With a file in the place of its cache, the worker can store no circuit.
     let cache = folder.join("circuit-cache");
@@ -161,9 +162,9 @@ fn a_full_queue_is_reported_and_the_log_names_the_reason_of_a_refusal() {
     let health = monitored.assert_reported("queue_full", "(tasks.queued_tasks_max)");
     assert_eq!(health["problems"][1], "1 task waits, and no active worker proves age:latest");
     poll_until("the reason in the log", || {
-        let names_it =
+        let is_named =
             |line: &str| line.contains("status=429") && line.contains("queued_tasks_max");
-        monitored.coordinator.said().lines().any(names_it).then_some(())
+        monitored.coordinator.said().lines().any(is_named).then_some(())
     });
 }
 
@@ -184,7 +185,7 @@ fn a_fleet_that_is_scaled_to_zero_is_healthy_and_exports_its_work() {
         said_with(0, &monitored.run(&["cluster", "status", "--strict"]));
         let doctor = said(&monitored.run(&["doctor"]));
         assert!(doctor.contains("warning  workers        none is active"), "{doctor}");
-        let worker = monitored.lab.worker(&monitored.places);
+        let worker = monitored.lab.worker(&monitored.hosts);
         proved(&monitored.client(), &task);
         worker.stop();
         poll_until("an empty list", || {
@@ -212,7 +213,7 @@ fn large_inputs_that_fill_the_queue_are_reported_and_have_a_gauge() {
 fn results_that_leave_no_room_for_tasks_are_reported() {
     let monitored = MonitoredNode::start(&[("ZKPNET_TASKS__RETENTION_COUNT", "1".into())]);
     monitored.add_circuit("token");
-    let _worker = monitored.lab.worker(&monitored.places);
+    let _worker = monitored.lab.worker(&monitored.hosts);
     proved(&monitored.client(), monitored.submit(&[], 0).body["task_id"].as_str().unwrap());
     assert_eq!(monitored.submit(&[], 0).status, 429);
     monitored.assert_reported("results_full", "(tasks.retention_count)");
@@ -238,9 +239,9 @@ fn health_says_nothing_about_the_tenant_whose_tasks_wait() {
     let token =
         format!("Bearer {}", fs::read_to_string(monitored.lab.path("token")).unwrap().trim());
     let post = |path: &str, body: Value| {
-        let answer = monitored.client().post(path, &[("authorization", &token)], &body).unwrap();
-        assert_eq!(answer.status, 201, "{}", answer.text);
-        answer.body
+        let response = monitored.client().post(path, &[("authorization", &token)], &body).unwrap();
+        assert_eq!(response.status, 201, "{}", response.text);
+        response.body
     };
     post("/api/v1/tenants", json!({"name": "payroll"}));
     let key = post("/api/v1/keys", json!({"name": "k", "role": "admin", "tenant": "payroll"}));
@@ -255,18 +256,18 @@ fn health_says_nothing_about_the_tenant_whose_tasks_wait() {
 }
 
 /// Three coordinators. Returns the place of the leader, and that of a follower.
-pub(crate) fn three(lab: &Lab, settings: &[(&str, String)]) -> (Vec<Process>, Place, Place) {
-    let places = lab.places(3, "data");
-    let start = |place| lab.coordinator_with(place, &Entrance::Founds(&places), settings);
-    let processes = places.iter().map(start).collect();
-    places.iter().for_each(|place| lab.ready(place));
+pub(crate) fn three(lab: &Lab, settings: &[(&str, String)]) -> (Vec<Process>, Host, Host) {
+    let hosts = lab.hosts(3, "data");
+    let start = |host| lab.coordinator_with(host, &JoinMode::Founds(&hosts), settings);
+    let processes = hosts.iter().map(start).collect();
+    hosts.iter().for_each(|host| lab.ready(host));
     let leader = poll_until("three voters and a leader", || {
-        let page = places[0].client().get("/api/v1/cluster").ok()?.body;
+        let page = hosts[0].client().get("/api/v1/cluster").ok()?.body;
         let is_voter = |one: &&Value| one["kind"] == "voter" && one["leader"] == page["leader"];
         let voters = page["members"].as_array()?.iter().filter(is_voter).count();
-        places.iter().position(|place| voters == 3 && page["leader"] == place.name.as_str())
+        hosts.iter().position(|host| voters == 3 && page["leader"] == host.name.as_str())
     });
-    (processes, places[leader].clone(), places[(leader + 1) % 3].clone())
+    (processes, hosts[leader].clone(), hosts[(leader + 1) % 3].clone())
 }
 
 #[test]
@@ -304,28 +305,30 @@ fn doctor_does_not_advise_restarting_a_removed_member() {
 #[test]
 fn unusable_files_show_on_every_member_and_take_no_node_out_of_service() {
     let lab = Lab::new();
-    let places = lab.places(2, "data");
-    let (token, original) = (lab.path("own-token"), lab.path("token"));
+    let hosts = lab.hosts(2, "data");
+    let token = lab.path("own-token");
+    let original = lab.path("token");
     fs::copy(&original, &token).unwrap();
     let settings = [("ZKPNET_CLUSTER__TOKEN_FILE", token.display().to_string())];
-    let _first = lab.coordinator(&places[0], &Entrance::Founds(&places));
-    let _second = lab.coordinator_with(&places[1], &Entrance::Founds(&places), &settings);
-    let (_worker, worker) = lab.worker_with("worker-1", &places, &settings);
-    let (_gateway, gateway) = lab.gateway(&places, &[]);
-    let nodes = [places[0].client(), places[1].client(), worker, gateway];
+    let _first = lab.coordinator(&hosts[0], &JoinMode::Founds(&hosts));
+    let _second = lab.coordinator_with(&hosts[1], &JoinMode::Founds(&hosts), &settings);
+    let (_worker, worker) = lab.worker_with("worker-1", &hosts, &settings);
+    let (_gateway, gateway) = lab.gateway(&hosts, &[]);
+    let nodes = [hosts[0].client(), hosts[1].client(), worker, gateway];
     nodes.iter().for_each(until_healthy);
 
     fs::remove_file(&token).unwrap();
     for node in &nodes {
         degraded_but_ready(node, "file_unusable", WARNING);
     }
-    succeeded(zkpnet().args(["healthcheck", "--ready", "--server", &places[1].server()]));
+    succeeded(zkpnet().args(["healthcheck", "--ready", "--server", &hosts[1].server()]));
     submit_until_taken(&nodes[3], 1);
     for args in [&["cluster", "status", "--strict"][..], &["doctor"]] {
-        let told = said_with(1, &command(&lab, &places[0], args).bounded_output().unwrap());
-        let names_it =
-            |it: &str| it.contains("coordinator-2: ") && it.contains("cluster.token_file");
-        assert!(told.lines().any(names_it), "{told}");
+        let told = said_with(1, &command(&lab, &hosts[0], args).bounded_output().unwrap());
+        let is_named = |output: &str| {
+            output.contains("coordinator-2: ") && output.contains("cluster.token_file")
+        };
+        assert!(told.lines().any(is_named), "{told}");
     }
     fs::copy(&original, &token).unwrap();
     nodes.iter().for_each(until_healthy);
@@ -337,7 +340,7 @@ fn a_required_file_that_cannot_be_fetched_is_reported() {
     let monitored = MonitoredNode::start(&[]);
     monitored.add_circuit("token");
     let generator = digest(&path(AGE_CHECK).join("own.wasm"));
-    let file = monitored.places[0].data.join("keys/circuits").join(generator);
+    let file = monitored.hosts[0].data.join("keys/circuits").join(generator);
     fs::rename(&file, monitored.lab.path("aside")).unwrap();
     degraded_but_ready(&monitored.client(), "files_missing", WARNING);
     fs::rename(monitored.lab.path("aside"), file).unwrap();

@@ -1,6 +1,6 @@
 //! A client that asks for the progress of a circuit's check fills no log.
 
-use crate::monitoring::support::lab::{Entrance, Lab};
+use crate::monitoring::support::lab::{JoinMode, Lab};
 use crate::monitoring::support::poll_until;
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
@@ -14,24 +14,24 @@ const ENDLESS: &[u8] =
 #[test]
 fn an_addition_is_audited_once_and_its_progress_is_no_warning() {
     let lab = Lab::new();
-    let places = lab.places(1, "data");
-    let coordinator = lab.coordinator(&places[0], &Entrance::Founds(&places));
-    lab.ready(&places[0]);
-    let (mut gateway, client) = lab.gateway(&places, &[]);
+    let hosts = lab.hosts(1, "data");
+    let coordinator = lab.coordinator(&hosts[0], &JoinMode::Founds(&hosts));
+    lab.ready(&hosts[0]);
+    let (mut gateway, client) = lab.gateway(&hosts, &[]);
     gateway.until_ready(&client);
     let token = format!("Bearer {}", fs::read_to_string(lab.path("token")).unwrap().trim());
     let headers = [("authorization", token.as_str())];
     let upload = |content: &[u8]| {
         let digest = hex::encode(Sha256::digest(content));
-        let answer = client.send("PUT", &format!("/api/v1/uploads/{digest}"), &headers, content);
-        assert_eq!(answer.unwrap().status, 201);
+        let response = client.send("PUT", &format!("/api/v1/uploads/{digest}"), &headers, content);
+        assert_eq!(response.unwrap().status, 201);
         digest
     };
     let zkey = fs::read(path("tests/fixtures/circom/bn128/age_check/circuit.zkey")).unwrap();
     let body = json!({"name": "slow", "wasm": upload(ENDLESS), "zkey": upload(&zkey)});
     for _ in 0..3 {
-        let answer = client.post("/api/v1/circuits?wait=0ms", &headers, &body).unwrap();
-        assert_eq!(answer.body["code"], "still_checking");
+        let response = client.post("/api/v1/circuits?wait=0ms", &headers, &body).unwrap();
+        assert_eq!(response.body["code"], "still_checking");
     }
     // The logs are complete up to the line of this request.
     client.get("/api/v1/usage").unwrap();

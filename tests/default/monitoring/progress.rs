@@ -2,7 +2,7 @@
 
 use super::findings::{MonitoredNode, WARNING, degraded_but_ready, until_healthy};
 use crate::durability::webhooks::Receiver;
-use crate::monitoring::support::lab::{Entrance, Lab};
+use crate::monitoring::support::lab::{JoinMode, Lab};
 use crate::monitoring::support::{poll_until, said_with};
 use serde_json::json;
 
@@ -29,7 +29,7 @@ fn webhooks_and_backups_that_do_not_advance_are_warnings_until_they_do() {
     }
     said_with(0, &node.run(&["cluster", "wait", "--healthy", "--stable-for", "0ms"]));
     send();
-    said_with(0, &node.lab.backup(&node.places[0], &node.lab.path("cluster.zkpbak")));
+    said_with(0, &node.lab.backup(&node.hosts[0], &node.lab.path("cluster.zkpbak")));
     until_healthy(&client);
 }
 
@@ -37,17 +37,16 @@ fn webhooks_and_backups_that_do_not_advance_are_warnings_until_they_do() {
 #[ignore = "is slow"]
 fn only_a_gateway_that_the_cluster_admits_can_move_the_leadership() {
     let lab = Lab::new();
-    let places = lab.places(3, "coordinator");
+    let hosts = lab.hosts(3, "coordinator");
     let trusting = [("ZKPNET_HTTP__TRUSTED_PROXIES", "127.0.0.1".to_owned())];
-    let start =
-        |(place, settings)| lab.coordinator_with(place, &Entrance::Founds(&places), settings);
-    let _all: Vec<_> = places.iter().zip([&trusting[..], &trusting, &[]]).map(start).collect();
-    lab.has_three_voters(&places[0]);
+    let start = |(host, settings)| lab.coordinator_with(host, &JoinMode::Founds(&hosts), settings);
+    let _all: Vec<_> = hosts.iter().zip([&trusting[..], &trusting, &[]]).map(start).collect();
+    lab.has_three_voters(&hosts[0]);
     let call = |member: usize, headers: &[(&str, &str)]| {
-        places[member].client().send("GET", "/health", headers, b"").unwrap().body
+        hosts[member].client().send("GET", "/health", headers, b"").unwrap().body
     };
     poll_until("the first to lead", || {
-        lab.operate(&places[0], &["transfer-leader", &places[0].name]);
+        lab.operate(&hosts[0], &["transfer-leader", &hosts[0].name]);
         (call(0, &[])["raft"]["is_leader"] == true).then_some(())
     });
     let finding = poll_until("the admitted gateway to count", || {
@@ -73,11 +72,11 @@ fn only_a_gateway_that_the_cluster_admits_can_move_the_leadership() {
 #[ignore = "is slow"]
 fn an_idle_gateway_calls_the_members_that_it_does_not_list() {
     let lab = Lab::new();
-    let places = lab.places(3, "coordinator");
-    let start = |place| lab.coordinator(place, &Entrance::Founds(&places));
-    let _all: Vec<_> = places.iter().map(start).collect();
-    lab.has_three_voters(&places[0]);
-    let (gateway, _) = lab.gateway(&places[2..], &[]);
+    let hosts = lab.hosts(3, "coordinator");
+    let start = |host| lab.coordinator(host, &JoinMode::Founds(&hosts));
+    let _all: Vec<_> = hosts.iter().map(start).collect();
+    lab.has_three_voters(&hosts[0]);
+    let (gateway, _) = lab.gateway(&hosts[2..], &[]);
     // Otherwise they would look out of its reach, and the leadership would move.
     poll_until("two more", || {
         (gateway.said().matches("discovered a coordinator").count() == 2).then_some(())

@@ -1,7 +1,7 @@
 //! Where API keys are required, the pages that need none do not time a proof.
 
 use crate::monitoring::findings::AGE_CHECK;
-use crate::monitoring::support::lab::{Entrance, Lab};
+use crate::monitoring::support::lab::{JoinMode, Lab};
 use crate::monitoring::support::{Client, files, metric, poll_until, succeeded, zkpnet};
 use serde_json::{Value, json};
 
@@ -19,14 +19,14 @@ fn seen_at(node: &Client) -> (Vec<String>, Value) {
 #[test]
 fn a_proof_changes_nothing_that_a_stranger_sees_and_a_credential_shows_it() {
     let lab = Lab::new();
-    let places = lab.places(1, "data");
+    let hosts = lab.hosts(1, "data");
     let required = [("ZKPNET_AUTH__REQUIRED", "true".to_owned())];
-    let coordinator = places[0].client();
-    let mut first = lab.coordinator_with(&places[0], &Entrance::Founds(&places), &required);
+    let coordinator = hosts[0].client();
+    let mut first = lab.coordinator_with(&hosts[0], &JoinMode::Founds(&hosts), &required);
     first.until_ready(&coordinator);
     // Neither of these is told that keys are required.
-    let (mut second, worker) = lab.worker_with("worker-1", &places, &[]);
-    let (mut third, gateway) = lab.gateway(&places, &[]);
+    let (mut second, worker) = lab.worker_with("worker-1", &hosts, &[]);
+    let (mut third, gateway) = lab.gateway(&hosts, &[]);
     second.until_ready(&worker);
     third.until_ready(&gateway);
     let run = |args: &[&str]| {

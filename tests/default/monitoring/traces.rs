@@ -114,12 +114,14 @@ impl Collector {
             bodies: Arc::default(),
             refuses: Arc::default(),
         };
-        let (seen, bodies) = (Arc::clone(&collector.seen), Arc::clone(&collector.bodies));
+        let seen = Arc::clone(&collector.seen);
+        let bodies = Arc::clone(&collector.bodies);
         let refuses = Arc::clone(&collector.refuses);
         std::thread::spawn(move || {
             for stream in listener.incoming().map_while(Result::ok) {
-                let (seen, bodies, refuses) =
-                    (Arc::clone(&seen), Arc::clone(&bodies), Arc::clone(&refuses));
+                let seen = Arc::clone(&seen);
+                let bodies = Arc::clone(&bodies);
+                let refuses = Arc::clone(&refuses);
                 std::thread::spawn(move || serve(stream, &seen, &bodies, &refuses));
             }
         });

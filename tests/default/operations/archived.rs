@@ -9,7 +9,7 @@
 //! processes 100,000 tasks instead of 1,000.
 
 use crate::operations::manual::follow;
-use crate::operations::support::lab::{Entrance, Lab, Place, inspected};
+use crate::operations::support::lab::{Host, JoinMode, Lab, inspected};
 use crate::operations::support::postgres::{Postgres, PostgresOptions};
 use crate::operations::support::{Client, free_port, manual_steps, metric, poll_until, said_with};
 use serde_json::json;
@@ -43,14 +43,14 @@ fn take_through(client: &Client, from: u64, to: u64) {
                     // Submissions are refused while the key is generated, and when the archive is
                     // far behind.
                     let task = poll_until("a submission to be taken", || {
-                        let answer = client.post("/api/v1/tasks/merkle", &[], &body).unwrap();
-                        (answer.status == 202)
-                            .then(|| answer.body["task_id"].as_str().unwrap().to_owned())
+                        let response = client.post("/api/v1/tasks/merkle", &[], &body).unwrap();
+                        (response.status == 202)
+                            .then(|| response.body["task_id"].as_str().unwrap().to_owned())
                     });
-                    let answer = client
+                    let response = client
                         .post(&format!("/api/v1/tasks/{task}/cancel"), &[], &json!({}))
                         .unwrap();
-                    assert_eq!(answer.status, 200, "{answer:?}");
+                    assert_eq!(response.status, 200, "{response:?}");
                 }
             });
         }
@@ -71,10 +71,10 @@ fn settled(client: &Client, tasks: u64) -> String {
 }
 
 /// Size of a backup, which contains everything that the ledger holds.
-fn backup_bytes(lab: &Lab, place: &Place, name: &str) -> u64 {
+fn backup_bytes(lab: &Lab, host: &Host, name: &str) -> u64 {
     let file = lab.path(name);
     let out = file.to_str().unwrap();
-    said_with(0, &lab.operate(place, &["backup", "--without-keys", "--out", out]));
+    said_with(0, &lab.operate(host, &["backup", "--without-keys", "--out", out]));
     std::fs::metadata(&file).unwrap().len()
 }
 
@@ -84,7 +84,7 @@ fn the_leader_keeps_no_more_after_ten_times_as_many_archived_tasks() {
     let server = Postgres::start_with(PostgresOptions { fsync: false, ..Default::default() });
     server.create_database(DATABASE);
     let lab = Lab::new();
-    let place = lab.place("coordinator-1", "data");
+    let host = lab.host("coordinator-1", "data");
     let mut settings = server.variables(DATABASE);
     settings.extend([
         ("ZKPNET_TASKS__RETENTION_COUNT", KEPT.to_string()),
@@ -94,21 +94,22 @@ fn the_leader_keeps_no_more_after_ten_times_as_many_archived_tasks() {
         ("ZKPNET_RAFT__SNAPSHOT_ENTRIES", "1000".to_owned()),
         ("ZKPNET_LOG__LEVEL", "warn".to_owned()),
     ]);
-    let founder = std::slice::from_ref(&place);
-    let process = lab.coordinator_with(&place, &Entrance::Founds(founder), &settings);
-    lab.ready(&place);
-    let client = place.client();
+    let founder = std::slice::from_ref(&host);
+    let process = lab.coordinator_with(&host, &JoinMode::Founds(founder), &settings);
+    lab.ready(&host);
+    let client = host.client();
     println!("archived tasks, resident MiB, files of Raft MiB, backup bytes, tasks a second");
     let mut taken = 0;
     let mut backups = Vec::new();
     for part in [1, 2, 5, 10] {
-        let (tasks, began) = (first_part() * part, Instant::now());
+        let tasks = first_part() * part;
+        let began = Instant::now();
         take_through(&client, taken, tasks);
         let page = settled(&client, tasks);
         let rate = (tasks - taken) as f64 / began.elapsed().as_secs_f64();
         taken = tasks;
         assert_eq!(server.sql(DATABASE, "SELECT count(*) FROM tasks"), tasks.to_string());
-        let bytes = backup_bytes(&lab, &place, &format!("after-{tasks}.zkpbak"));
+        let bytes = backup_bytes(&lab, &host, &format!("after-{tasks}.zkpbak"));
         backups.push(bytes);
         let mebibytes = |series| metric(&page, series) >> 20;
         let resident = mebibytes("process_resident_memory_bytes");
@@ -121,10 +122,11 @@ fn the_leader_keeps_no_more_after_ten_times_as_many_archived_tasks() {
     // takes three bytes instead of one, and each task has a dozen numbers that grow with the log.
     // The limit is less than four bytes for each task that the ledger has dropped since the first
     // part.
-    let (least, most) = (backups.iter().min().unwrap(), backups.iter().max().unwrap());
+    let least = backups.iter().min().unwrap();
+    let most = backups.iter().max().unwrap();
     assert!(most - least < KEPT * 64, "the ledger's records take {backups:?} bytes");
     process.stop();
-    let tasks = inspected(&place.raft_dir())["tasks"].clone();
+    let tasks = inspected(&host.raft_dir())["tasks"].clone();
     let all: u64 = tasks.as_object().unwrap().values().map(|count| count.as_u64().unwrap()).sum();
     assert_eq!((&tasks["cancelled"], all), (&json!(KEPT), KEPT), "{tasks}");
 }
@@ -135,12 +137,12 @@ fn an_operator_reads_a_tenants_archived_task_and_the_audit_record_has_its_deleti
     let server = Postgres::start_with(PostgresOptions { fsync: false, ..Default::default() });
     server.create_database(DATABASE);
     let lab = Lab::new();
-    let places = lab.places(1, "data");
+    let hosts = lab.hosts(1, "data");
     let mut settings = server.variables(DATABASE);
     settings.push(("ZKPNET_TASKS__RETENTION_COUNT", KEPT.to_string()));
-    let _process = lab.coordinator_with(&places[0], &Entrance::Founds(&places), &settings);
-    lab.ready(&places[0]);
-    let client = places[0].client();
+    let _process = lab.coordinator_with(&hosts[0], &JoinMode::Founds(&hosts), &settings);
+    lab.ready(&hosts[0]);
+    let client = hosts[0].client();
     let send = |secret: &str, method: &str, path: &str, body: &str| {
         let bearer = format!("Bearer {}", secret.trim());
         let headers = [("authorization", bearer.as_str()), ("content-type", "application/json")];
@@ -179,12 +181,12 @@ fn a_job_is_counted_read_and_deleted_also_where_only_the_archive_has_it() {
     let server = Postgres::start_with(PostgresOptions { fsync: false, ..Default::default() });
     server.create_database(DATABASE);
     let lab = Lab::new();
-    let places = lab.places(1, "data");
+    let hosts = lab.hosts(1, "data");
     let mut settings = server.variables(DATABASE);
     settings.push(("ZKPNET_TASKS__RETENTION_COUNT", KEPT.to_string()));
-    let _process = lab.coordinator_with(&places[0], &Entrance::Founds(&places), &settings);
-    lab.ready(&places[0]);
-    let client = places[0].client();
+    let _process = lab.coordinator_with(&hosts[0], &JoinMode::Founds(&hosts), &settings);
+    lab.ready(&hosts[0]);
+    let client = hosts[0].client();
     let get = |path: &str| client.get(&format!("/api/v1/tasks/{path}")).unwrap().body;
     let post =
         |path: &str, body| client.post(&format!("/api/v1/tasks/{path}"), &[], &body).unwrap();
@@ -216,23 +218,24 @@ fn a_job_is_counted_read_and_deleted_also_where_only_the_archive_has_it() {
 #[cfg_attr(windows, ignore = "needs Unix: bash")]
 fn the_manual_turns_off_an_archive_that_is_gone_and_its_waiting_tasks_stay() {
     let lab = Lab::new();
-    let places = lab.places(1, "data");
-    let (place, client) = (&places[0], places[0].client());
+    let hosts = lab.hosts(1, "data");
+    let host = &hosts[0];
+    let client = hosts[0].client();
     let gone = [
         ("ZKPNET_DATABASE__HOST", "127.0.0.1".to_owned()),
         ("ZKPNET_DATABASE__PORT", free_port().to_string()),
     ];
-    let process = lab.coordinator_with(place, &Entrance::Founds(&places), &gone);
-    lab.ready(place);
+    let process = lab.coordinator_with(host, &JoinMode::Founds(&hosts), &gone);
+    lab.ready(host);
     take_through(&client, 0, 3);
     process.stop();
-    assert!(inspected(&place.raft_dir())["waiting_for_archive"].as_u64().unwrap() >= 3);
+    assert!(inspected(&host.raft_dir())["waiting_for_archive"].as_u64().unwrap() >= 3);
 
-    let process = lab.coordinator(place, &Entrance::Has);
-    lab.ready(place);
+    let process = lab.coordinator(host, &JoinMode::Has);
+    lab.ready(host);
     let [turn_off] = manual_steps("archive.md", "## Turning it off");
-    said_with(0, &follow(&lab, place, &turn_off));
+    said_with(0, &follow(&lab, host, &turn_off));
     process.stop();
-    let found = inspected(&place.raft_dir());
+    let found = inspected(&host.raft_dir());
     assert!(found["waiting_for_archive"] == 0 && found["tasks"]["cancelled"] == 3, "{found}");
 }

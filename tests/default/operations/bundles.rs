@@ -48,7 +48,8 @@ fn repeating_changes_nothing_and_a_later_worker_changes_no_other_bundle() {
     let deployment = Deployment::planned();
     deployment.install("H1");
     fs::write(deployment.path("H1/var/lib/zkp/data"), "tasks").unwrap();
-    let (planned, installed) = (deployment.files("cluster"), deployment.files("H1"));
+    let planned = deployment.files("cluster");
+    let installed = deployment.files("H1");
     assert!(deployment.run(0, PLAN).contains("No bundle has changed"));
     deployment.install("H1");
     assert!(deployment.files("cluster") == planned && deployment.files("H1") == installed);

@@ -1,7 +1,7 @@
 //! Files that are not complete backups, and folders that are not empty. Each is refused with its
 //! own message, and nothing is created.
 
-use crate::operations::support::lab::{Entrance, Lab, Place, proved, submit_until_taken};
+use crate::operations::support::lab::{Host, JoinMode, Lab, proved, submit_until_taken};
 use crate::operations::support::{said_with, succeeded, zkpnet};
 use std::path::{Path, PathBuf};
 use zkpnet_backup::{BackupError, check};
@@ -22,16 +22,16 @@ struct Taken {
 /// Takes a small backup with a completed task and an open one.
 fn taken(args: &[&str]) -> Taken {
     let lab = Lab::new();
-    let place = lab.place("coordinator-1", "one");
-    let _process = lab.coordinator(&place, &Entrance::Founds(std::slice::from_ref(&place)));
-    lab.ready(&place);
-    let worker = lab.worker(std::slice::from_ref(&place));
-    proved(&place.client(), &submit_until_taken(&place.client(), 1));
+    let host = lab.host("coordinator-1", "one");
+    let _process = lab.coordinator(&host, &JoinMode::Founds(std::slice::from_ref(&host)));
+    lab.ready(&host);
+    let worker = lab.worker(std::slice::from_ref(&host));
+    proved(&host.client(), &submit_until_taken(&host.client(), 1));
     worker.kill();
-    submit_until_taken(&place.client(), 2);
+    submit_until_taken(&host.client(), 2);
     let file = lab.path("whole.zkpbak");
     let command = [&["backup", "--out", file.to_str().unwrap()], args].concat();
-    said_with(0, &lab.operate(&place, &command));
+    said_with(0, &lab.operate(&host, &command));
     Taken { lab, file }
 }
 
@@ -87,8 +87,8 @@ fn a_damaged_key_is_found() {
     assert!(said_with(2, &verified).contains("is damaged"));
 }
 
-fn assert_untouched(place: &Place) {
-    assert!(!place.data.exists(), "a refused restore has made {}", place.data.display());
+fn assert_untouched(host: &Host) {
+    assert!(!host.data.exists(), "a refused restore has made {}", host.data.display());
 }
 
 #[test]
@@ -96,7 +96,7 @@ fn assert_untouched(place: &Place) {
 fn what_cannot_be_restored_is_refused_in_words_of_its_own_and_nothing_is_made() {
     let Taken { lab, file } = taken(&["--without-keys"]);
     let whole = std::fs::read(&file).unwrap();
-    let new = lab.place("coordinator-1", "new");
+    let new = lab.host("coordinator-1", "new");
     let refused = |name: &str, bytes: &[u8], told: &str| {
         let path = lab.path(name);
         std::fs::write(&path, bytes).unwrap();

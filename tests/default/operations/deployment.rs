@@ -82,7 +82,8 @@ impl Deployment {
 
     /// All files below a folder, with their contents.
     pub(crate) fn files(&self, folder: &str) -> BTreeMap<String, String> {
-        let (top, mut found) = (self.path(folder), BTreeMap::new());
+        let top = self.path(folder);
+        let mut found = BTreeMap::new();
         let mut open = vec![top.clone()];
         while let Some(path) = open.pop() {
             if path.is_dir() {

@@ -1,6 +1,6 @@
 //! A ledger that has applied no command stores no record. Its backup can be restored all the same.
 
-use crate::operations::support::lab::{Entrance, Lab};
+use crate::operations::support::lab::{JoinMode, Lab};
 use crate::operations::support::{Bounded as _, said_with, zkpnet};
 use std::collections::BTreeMap;
 use zkpnet_ledger::RulesVersion;
@@ -29,8 +29,8 @@ fn the_backup_of_a_ledger_without_records_is_restored() {
     said_with(0, &backup.arg("--out").arg(&file).bounded_output().unwrap());
     assert_eq!(zkpnet_backup::check(&file, None).unwrap().manifest.records, 0);
 
-    let new = lab.place("coordinator-1", "new");
+    let new = lab.host("coordinator-1", "new");
     said_with(0, &lab.restore(&file, &new));
-    let _coordinator = lab.coordinator(&new, &Entrance::Has);
+    let _coordinator = lab.coordinator(&new, &JoinMode::Has);
     lab.ready(&new);
 }

@@ -39,7 +39,8 @@ impl Hosts {
         let script = (0..4).fold(script.replace("127.0.0.1", "H9"), |script, host| {
             script.replace(&format!("192.168.1.1{host}"), &format!("H{}", host + 1))
         });
-        let (mut bash, deployment) = (Command::new("bash"), &self.deployment);
+        let mut bash = Command::new("bash");
+        let deployment = &self.deployment;
         without_settings(&mut bash);
         bash.arg("-ec").arg(format!("eval \"$SHIMS\"\n{}", deployment.expand(&script)));
         bash.env("SHIMS", include_str!("hosts.sh")).env("PROGRAM", zkpnet().get_program());

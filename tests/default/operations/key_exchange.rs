@@ -1,7 +1,7 @@
 //! Every TLS server and client of the program prefers X25519MLKEM768, and still reaches a peer that
 //! lacks it.
 
-use crate::operations::support::lab::{Entrance, Lab, Place, field, proved, submit_until_taken};
+use crate::operations::support::lab::{Host, JoinMode, Lab, field, proved, submit_until_taken};
 use crate::operations::support::{DevNode, LIMIT, Process, poll_until, zkpnet};
 use rustls::NamedGroup::{self, X25519, X25519MLKEM768, secp256r1, secp384r1};
 use rustls::client::{KeyShareSelection, KeyShareSelector};
@@ -159,18 +159,18 @@ impl Peer<'_> {
 #[test]
 fn every_server_chooses_the_hybrid_exchange_if_the_client_has_it() {
     let lab = lab_with_certificates();
-    let places = lab.places(1, "data");
+    let hosts = lab.hosts(1, "data");
     let https = vec![
         ("ZKPNET_HTTP__TLS_CERT_FILE", file(&lab, "coordinator.pem")),
         ("ZKPNET_HTTP__TLS_KEY_FILE", file(&lab, "coordinator.key")),
     ];
     let settings = [coordinator_tls(&lab), https.clone()].concat();
-    let _coordinator = lab.coordinator_with(&places[0], &Entrance::Founds(&places), &settings);
-    let (_gateway, client) = lab.gateway(&places, &https);
+    let _coordinator = lab.coordinator_with(&hosts[0], &JoinMode::Founds(&hosts), &settings);
+    let (_gateway, client) = lab.gateway(&hosts, &https);
     let gateway = client.address().rsplit_once(':').unwrap().1.parse().unwrap();
 
     let connect = |port, groups: &[_], version| Peer { lab: &lab, groups, version }.connect(port);
-    for port in [places[0].raft, places[0].grpc, places[0].http, gateway] {
+    for port in [hosts[0].raft, hosts[0].grpc, hosts[0].http, gateway] {
         let first = connect(port, &[X25519MLKEM768, X25519], &TLS13);
         assert_eq!(first, (X25519MLKEM768, HandshakeKind::Full));
         let last = connect(port, &[X25519, secp384r1, X25519MLKEM768], &TLS13);
@@ -180,7 +180,7 @@ fn every_server_chooses_the_hybrid_exchange_if_the_client_has_it() {
             assert_eq!(connect(port, &[group], &TLS13).0, group);
         }
     }
-    for port in [places[0].http, gateway] {
+    for port in [hosts[0].http, gateway] {
         assert!(CLASSICAL.contains(&connect(port, &CLASSICAL, &TLS12).0));
     }
 }
@@ -196,13 +196,14 @@ fn agreements_of_clients(peer: &Peer<'_>) -> Vec<(&'static str, Agreement)> {
     });
     let ports = servers.each_ref().map(|(port, _)| *port);
     let [raft, grpc, http, .., archive, _, _] = ports;
-    let [.., api, bucket, _, traces, webhook] = ports.map(|it| format!("https://127.0.0.1:{it}"));
+    let [.., api, bucket, _, traces, webhook] =
+        ports.map(|port| format!("https://127.0.0.1:{port}"));
 
-    let mut member = lab.place("member", "member");
+    let mut member = lab.host("member", "member");
     (member.raft, member.grpc, member.http) = (raft, grpc, http);
     let members = [member];
-    let newcomer = lab.place("newcomer", "newcomer");
-    let joins = Entrance::Joins(&members[0]);
+    let newcomer = lab.host("newcomer", "newcomer");
+    let joins = JoinMode::Joins(&members[0]);
     let _coordinator = lab.coordinator_with(&newcomer, &joins, &coordinator_tls(lab));
     let _worker = lab.worker_with("worker", &members, &worker_tls(lab));
     let _gateway = lab.gateway(&members, &[("ZKPNET_GATEWAY__CA_FILE", ca.clone())]);
@@ -217,8 +218,8 @@ fn agreements_of_clients(peer: &Peer<'_>) -> Vec<(&'static str, Agreement)> {
         ("ZKPNET_BUCKET__SECRET_ACCESS_KEY", "secret".into()),
         ("ZKPNET_BUCKET__CA_FILE", ca.clone()),
     ];
-    let places = lab.places(1, "data");
-    let _with_bucket = lab.coordinator_with(&places[0], &Entrance::Founds(&places), &settings);
+    let hosts = lab.hosts(1, "data");
+    let _with_bucket = lab.coordinator_with(&hosts[0], &JoinMode::Founds(&hosts), &settings);
 
     let node = DevNode::start(
         &lab.path("dev"),
@@ -285,25 +286,25 @@ fn a_client_that_remembers_a_classical_server_still_sends_a_hybrid_key_share() {
 fn with_release_old_and_new_nodes_connect_under_tls() {
     let released = || Command::new(std::env::var_os("ZKPNET_RELEASED").unwrap());
     let lab = lab_with_certificates();
-    let places = lab.places(2, "data");
+    let hosts = lab.hosts(2, "data");
     let tls = coordinator_tls(&lab);
-    let prove_with = |worker, places: &[Place]| {
-        let _worker = lab.worker_of(worker, "worker", places, &worker_tls(&lab));
-        let client = places[0].client();
+    let prove_with = |worker, hosts: &[Host]| {
+        let _worker = lab.worker_of(worker, "worker", hosts, &worker_tls(&lab));
+        let client = hosts[0].client();
         proved(&client, &submit_until_taken(&client, 1));
     };
-    let _old = lab.coordinator_of(released(), &places[0], &Entrance::Founds(&places[..1]), &tls);
-    prove_with(zkpnet(), &places[..1]);
+    let _old = lab.coordinator_of(released(), &hosts[0], &JoinMode::Founds(&hosts[..1]), &tls);
+    prove_with(zkpnet(), &hosts[..1]);
 
     // The new member dials to join, and the old leader dials to send its log.
-    let _new = lab.coordinator_with(&places[1], &Entrance::Joins(&places[0]), &tls);
+    let _new = lab.coordinator_with(&hosts[1], &JoinMode::Joins(&hosts[0]), &tls);
     poll_until("two members with one state", || {
-        let status = lab.operate(&places[0], &["status", "--output", "json"]);
+        let status = lab.operate(&hosts[0], &["status", "--output", "json"]);
         let is_whole = status.status.success() && field(&status, "members")[1]["reachable"] == true;
         (is_whole && field(&status, "state_hashes") == "agree").then_some(())
     });
 
-    let places = [lab.place("alone", "alone")];
-    let _alone = lab.coordinator_with(&places[0], &Entrance::Founds(&places), &tls);
-    prove_with(released(), &places);
+    let hosts = [lab.host("alone", "alone")];
+    let _alone = lab.coordinator_with(&hosts[0], &JoinMode::Founds(&hosts), &tls);
+    prove_with(released(), &hosts);
 }

@@ -99,7 +99,8 @@ impl World {
     fn grant(&mut self, task: TaskId, life: u64) -> Attempt {
         self.now = self.now.plus(60_000);
         let attempt = Attempt(self.ledger.task(task).unwrap().latest_attempt.0 + 1);
-        let (worker, incarnation) = (worker_id(0), Incarnation(life));
+        let worker = worker_id(0);
+        let incarnation = Incarnation(life);
         let grant =
             Command::GrantLease { term: Term(1), task, attempt, worker, incarnation, at: self.now };
         assert_eq!(self.tell(&grant), Ok(Reply::Done));
@@ -177,7 +178,7 @@ fn measure(rules: RulesVersion) -> Vec<usize> {
         free_restarts(rules),
         remembered_returns(rules),
         longest_step_minutes(rules),
-        usize::from(is_room_made(&mut full)),
+        usize::from(is_space_made(&mut full)),
     ];
     submissions.into_iter().chain([keys]).chain(registrations).chain(rest).collect()
 }
@@ -226,7 +227,8 @@ fn longest_step_minutes(rules: RulesVersion) -> usize {
             .tell(&Command::SetPolicy(Policy { retention_age_ms: 60_000, ..Policy::default() }))
             .unwrap();
         let task = world.submit(|_| {}).unwrap();
-        let (tenant, at) = (TenantId::DEFAULT, world.now);
+        let tenant = TenantId::DEFAULT;
+        let at = world.now;
         world.tell(&Command::CancelTask { tenant, task, at }).unwrap();
         world.now = at.plus(minutes as u64 * 60_000);
         world.sweep();
@@ -235,8 +237,10 @@ fn longest_step_minutes(rules: RulesVersion) -> usize {
 }
 
 /// Whether a ledger that is full of workers accepts another once it has lost one.
-fn is_room_made(world: &mut World) -> bool {
-    let (worker, incarnation, at) = (worker_id(0), Incarnation(1), world.now);
+fn is_space_made(world: &mut World) -> bool {
+    let worker = worker_id(0);
+    let incarnation = Incarnation(1);
+    let at = world.now;
     world.tell(&Command::LoseWorker { term: Term(1), worker, incarnation, at }).unwrap();
     world.register(900_000, 1, |_| {})
 }

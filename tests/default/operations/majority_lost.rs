@@ -2,7 +2,7 @@
 //! lost.
 
 use crate::operations::hosts::{Hosts, KILL};
-use crate::operations::support::lab::{Entrance, Lab, inspected, submit_until_taken};
+use crate::operations::support::lab::{JoinMode, Lab, inspected, submit_until_taken};
 use crate::operations::support::{manual_steps, said_with, zkpnet};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -44,7 +44,8 @@ fn the_files_of_one_killed_coordinator_hold_every_task_that_it_had_to_confirm() 
     hosts.on(&["H1", "H2"], KILL);
     hosts.on(&["H2", "H3"], "rm -r /var/lib/zkp/*");
 
-    let (mut before, mut after) = (BTreeMap::new(), BTreeMap::new());
+    let mut before = BTreeMap::new();
+    let mut after = BTreeMap::new();
     hashes(&data, &mut before);
     let [backup] = manual_steps("backup.md", "## The majority is lost");
     hosts.on(&["H1"], &backup);
@@ -56,29 +57,29 @@ fn the_files_of_one_killed_coordinator_hold_every_task_that_it_had_to_confirm() 
 #[test]
 fn a_stopped_coordinator_gives_the_state_that_it_was_stopped_with() {
     let lab = Lab::new();
-    let place = lab.place("coordinator-1", "one");
-    let process = lab.coordinator(&place, &Entrance::Founds(std::slice::from_ref(&place)));
-    lab.ready(&place);
-    let task = submit_until_taken(&place.client(), 1);
+    let host = lab.host("coordinator-1", "one");
+    let process = lab.coordinator(&host, &JoinMode::Founds(std::slice::from_ref(&host)));
+    lab.ready(&host);
+    let task = submit_until_taken(&host.client(), 1);
     process.stop();
     let file = lab.path("stopped.zkpbak");
     let without = zkpnet()
         .args(["cluster", "backup", "--without-keys", "--from-data-dir"])
-        .arg(place.raft_dir())
+        .arg(host.raft_dir())
         .arg("--out")
         .arg(&file)
         .bounded_output()
         .unwrap();
     said_with(0, &without);
-    let new = lab.place("coordinator-9", "nine");
+    let new = lab.host("coordinator-9", "nine");
     let said = said_with(0, &lab.restore(&file, &new));
     assert_eq!(
-        inspected(&place.raft_dir())["state_hash"],
+        inspected(&host.raft_dir())["state_hash"],
         inspected(&new.raft_dir())["state_hash"],
         "{said}"
     );
-    let _one = lab.coordinator(&new, &Entrance::Has);
+    let _one = lab.coordinator(&new, &JoinMode::Has);
     lab.ready(&new);
-    let answer = new.client().get(&format!("/api/v1/tasks/{task}")).unwrap();
-    assert_eq!(answer.body["status"], "pending", "{answer:?}");
+    let response = new.client().get(&format!("/api/v1/tasks/{task}")).unwrap();
+    assert_eq!(response.body["status"], "pending", "{response:?}");
 }

@@ -1,6 +1,6 @@
 //! Every block of commands on the manual's pages about recoveries belongs to a test.
 
-use crate::operations::support::lab::{Lab, Place};
+use crate::operations::support::lab::{Host, Lab};
 use crate::operations::support::{manual_blocks, repository, without_settings, zkpnet};
 use std::fs;
 use std::path::Path;
@@ -13,7 +13,7 @@ const PAGES: [&str; 5] =
 const OTHERS: [&str; 2] = ["## What it needs", "# Troubleshooting"];
 
 /// Runs a block that needs only `zkpnet`. The manual's contexts lead to this place.
-pub(crate) fn follow(lab: &Lab, place: &Place, block: &str) -> Output {
+pub(crate) fn follow(lab: &Lab, host: &Host, block: &str) -> Output {
     let contexts = r#"zkpnet() { "$0" "$@"; }
         rm -f zkpnet/contexts.json
         zkpnet context add cluster/coordinator-1 --server "$1" --token-file token
@@ -21,7 +21,7 @@ pub(crate) fn follow(lab: &Lab, place: &Place, block: &str) -> Output {
     let mut bash = Command::new("bash");
     without_settings(&mut bash);
     bash.arg("-ec").arg(format!("{contexts}\n{block}")).arg(zkpnet().get_program());
-    bash.arg(place.server()).current_dir(lab.path("")).env("XDG_CONFIG_HOME", lab.path(""));
+    bash.arg(host.server()).current_dir(lab.path("")).env("XDG_CONFIG_HOME", lab.path(""));
     bash.bounded_output().unwrap()
 }
 
@@ -37,7 +37,7 @@ fn squeezed(path: &Path) -> String {
 #[test]
 fn a_test_names_every_block_of_every_recovery() {
     let tests = ["tests/default/operations", "tests/system/compose"]
-        .map(|it| squeezed(&repository().join(it)));
+        .map(|folder| squeezed(&repository().join(folder)));
     let tests = tests.concat();
     for page in PAGES {
         let text = fs::read_to_string(repository().join("docs").join(page)).unwrap();

@@ -2,12 +2,12 @@
 
 use crate::operations::manual::follow;
 use crate::operations::support::lab::{
-    Entrance, Lab, Place, proved, submit_to_leader, submit_until_taken,
+    Host, JoinMode, Lab, proved, submit_to_leader, submit_until_taken,
 };
 use crate::operations::support::{manual_steps, poll_until, said_with};
 
-fn leads(place: &Place) -> bool {
-    place.client().get("/health").is_ok_and(|health| health.body["raft"]["is_leader"] == true)
+fn leads(host: &Host) -> bool {
+    host.client().get("/health").is_ok_and(|health| health.body["raft"]["is_leader"] == true)
 }
 
 #[test]
@@ -15,20 +15,20 @@ fn leads(place: &Place) -> bool {
 #[cfg_attr(unix, ignore = "is slow")]
 fn the_leader_moves_to_new_addresses_and_a_task_survives() {
     let lab = Lab::new();
-    let places = lab.places(3, "data");
-    let start = |place: &Place| lab.coordinator(place, &Entrance::Founds(&places));
-    let mut processes: Vec<_> = places.iter().map(start).collect();
-    lab.has_three_voters(&places[0]);
-    let (_gateway, gateway) = lab.gateway(&places, &[]);
+    let hosts = lab.hosts(3, "data");
+    let start = |host: &Host| lab.coordinator(host, &JoinMode::Founds(&hosts));
+    let mut processes: Vec<_> = hosts.iter().map(start).collect();
+    lab.has_three_voters(&hosts[0]);
+    let (_gateway, gateway) = lab.gateway(&hosts, &[]);
     let task = submit_until_taken(&gateway, 1);
 
-    let index = poll_until("a leader", || places.iter().position(leads));
-    let mut others = places.clone();
+    let index = poll_until("a leader", || hosts.iter().position(leads));
+    let mut others = hosts.clone();
     let old = others.remove(index);
     processes.remove(index).stop();
-    let new = lab.place(&old.name, "moved");
+    let new = lab.host(&old.name, "moved");
     std::fs::rename(&old.data, &new.data).unwrap();
-    let moved = lab.coordinator(&new, &Entrance::Has);
+    let moved = lab.coordinator(&new, &JoinMode::Has);
 
     let address = format!("127.0.0.1:{}", new.raft);
     let command = format!("`zkpnet cluster move {} {address}`", new.name);
@@ -62,7 +62,7 @@ fn the_leader_moves_to_new_addresses_and_a_task_survives() {
     });
 
     // Neither the worker nor the gateway is configured with the leader's new addresses.
-    let _worker = lab.worker(&places);
+    let _worker = lab.worker(&hosts);
     proved(&gateway, &task);
     proved(&gateway, &meanwhile);
     proved(&gateway, &submit_until_taken(&gateway, 3));

@@ -3,7 +3,7 @@
 
 use crate::operations::old_files::tar;
 use crate::operations::support::http::Seen;
-use crate::operations::support::lab::{Entrance, Lab, Place, inspected};
+use crate::operations::support::lab::{Host, JoinMode, Lab, inspected};
 use crate::operations::support::postgres::{Postgres, PostgresOptions};
 use crate::operations::support::{
     Client, Process, Response, metric, poll_for, poll_until, said_with, zkpnet,
@@ -49,16 +49,16 @@ impl Release {
     }
 
     /// Unpacks the coordinator's folder. The files keep their dates, however long ago these are.
-    fn old_folder(self, lab: &Lab) -> Place {
-        let place = lab.place("coordinator-1", "old");
-        std::fs::create_dir_all(&place.data).unwrap();
-        tar(&["xzf", self.fixture("coordinator.tar.gz").to_str().unwrap()], &place.data);
-        std::fs::rename(place.data.join("data.key"), lab.path("data.key")).unwrap();
-        place
+    fn old_folder(self, lab: &Lab) -> Host {
+        let host = lab.host("coordinator-1", "old");
+        std::fs::create_dir_all(&host.data).unwrap();
+        tar(&["xzf", self.fixture("coordinator.tar.gz").to_str().unwrap()], &host.data);
+        std::fs::rename(host.data.join("data.key"), lab.path("data.key")).unwrap();
+        host
     }
 
     /// Checks the backup, and restores it.
-    fn restored(self, lab: &Lab) -> Place {
+    fn restored(self, lab: &Lab) -> Host {
         tar(&["xzf", self.fixture("backup.tar.gz").to_str().unwrap()], &lab.path(""));
         tar(
             &["xzf", self.fixture("coordinator.tar.gz").to_str().unwrap(), "./data.key"],
@@ -69,10 +69,10 @@ impl Release {
             0,
             &zkpnet().args(["cluster", "backup", "verify"]).arg(&file).bounded_output().unwrap(),
         );
-        let place = lab.place("coordinator-1", "new");
-        said_with(0, &lab.restore(&file, &place));
-        assert_has(&inspected(&place.raft_dir()), &self.expected("restored"));
-        place
+        let host = lab.host("coordinator-1", "new");
+        said_with(0, &lab.restore(&file, &host));
+        assert_has(&inspected(&host.raft_dir()), &self.expected("restored"));
+        host
     }
 }
 
@@ -92,29 +92,24 @@ fn assert_has(found: &Value, expected: &Value) {
 struct Node<'a> {
     release: Release,
     lab: &'a Lab,
-    place: &'a Place,
+    host: &'a Host,
     client: Client,
     has_archive: bool,
     _process: Process,
 }
 
 impl<'a> Node<'a> {
-    fn start(
-        release: Release,
-        lab: &'a Lab,
-        place: &'a Place,
-        settings: &[(&str, String)],
-    ) -> Self {
+    fn start(release: Release, lab: &'a Lab, host: &'a Host, settings: &[(&str, String)]) -> Self {
         // Tasks in the ledger do not age while no node runs, so its retention needs no setting.
         let own = [
             ("ZKPNET_AUTH__REQUIRED", "true".to_owned()),
             // A stored lease must run out before its task is proved.
             ("ZKPNET_TASKS__LEASE_DURATION", "8s".to_owned()),
         ];
-        let process = lab.coordinator_with(place, &Entrance::Has, &[&own, settings].concat());
-        lab.ready(place);
+        let process = lab.coordinator_with(host, &JoinMode::Has, &[&own, settings].concat());
+        lab.ready(host);
         let has_archive = settings.iter().any(|(name, _)| name.starts_with("ZKPNET_DATABASE"));
-        Self { release, lab, place, client: place.client(), has_archive, _process: process }
+        Self { release, lab, host, client: host.client(), has_archive, _process: process }
     }
 
     /// Sends a request with the fixture's API key of this name, or as the operator.
@@ -126,16 +121,16 @@ impl<'a> Node<'a> {
         let headers = [("authorization", bearer.as_str()), ("content-type", "application/json")];
         let path = format!("/api/v1/{path}");
         poll_until(&format!("{path} to be available"), || {
-            let answer = self.client.send(method, &path, &headers, body.as_bytes()).unwrap();
-            (answer.status != 503).then_some(answer)
+            let response = self.client.send(method, &path, &headers, body.as_bytes()).unwrap();
+            (response.status != 503).then_some(response)
         })
     }
 
     #[track_caller]
     fn get(&self, key: &str, path: &str) -> Value {
-        let answer = self.send(key, "GET", path, "");
-        assert_eq!(answer.status, 200, "{path}: {}", answer.text);
-        answer.body
+        let response = self.send(key, "GET", path, "");
+        assert_eq!(response.status, 200, "{path}: {}", response.text);
+        response.body
     }
 
     fn task(&self, task: &Value, suffix: &str) -> Value {
@@ -164,7 +159,8 @@ impl<'a> Node<'a> {
             }
             assert_has(&found, &shown);
             if !task["export"].is_null() {
-                let (found, export) = (self.task(&task, "/proof"), &task["export"]);
+                let found = self.task(&task, "/proof");
+                let export = &task["export"];
                 assert_eq!(found["public_signals"], export["public_signals"]);
                 assert_has(&found["verifying_key"], &export["verifying_key"]);
             }
@@ -175,7 +171,7 @@ impl<'a> Node<'a> {
         let tenants = self.get("operator", "tenants");
         for tenant in self.release.each("tenants") {
             let mut all = tenants["tenants"].as_array().unwrap().iter();
-            assert_has(all.find(|it| it["tenant"] == tenant["tenant"]).unwrap(), &tenant);
+            assert_has(all.find(|entry| entry["tenant"] == tenant["tenant"]).unwrap(), &tenant);
         }
         for (key, status) in [("shop", 200), ("reader", 200), ("bank", 404), ("revoked", 401)] {
             assert_eq!(self.send(key, "GET", "circuits/age-check", "").status, status, "{key}");
@@ -195,7 +191,7 @@ impl<'a> Node<'a> {
     }
 
     fn proves_the_queued_tasks(&self) {
-        let _worker = self.lab.worker_with("worker-2", std::slice::from_ref(self.place), &[]);
+        let _worker = self.lab.worker_with("worker-2", std::slice::from_ref(self.host), &[]);
         for task in self.release.each("queued") {
             let ended = poll_until("a queued task to end", || {
                 let found = self.task(&task, "?wait=10s");
@@ -256,10 +252,10 @@ fn receives_a_signed_message(receiver: &TcpListener) {
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: the address 127.0.27.1")]
 fn a_coordinators_folder_of_50c829e_is_opened_and_worked_on() {
     let lab = Lab::new();
-    let place = RULES_4.old_folder(&lab);
+    let host = RULES_4.old_folder(&lab);
     let receiver = poll_until("the webhook's port to be free", || TcpListener::bind(RECEIVER).ok());
     let node =
-        Node::start(RULES_4, &lab, &place, &[("ZKPNET_WEBHOOKS__ALLOW_PRIVATE", "true".into())]);
+        Node::start(RULES_4, &lab, &host, &[("ZKPNET_WEBHOOKS__ALLOW_PRIVATE", "true".into())]);
     node.is_whole_and_works();
     receives_a_signed_message(&receiver);
 }
@@ -268,8 +264,8 @@ fn a_coordinators_folder_of_50c829e_is_opened_and_worked_on() {
 #[cfg_attr(windows, ignore = "needs Unix: tar")]
 fn a_backup_of_50c829e_is_whole_and_is_restored() {
     let lab = Lab::new();
-    let place = RULES_4.restored(&lab);
-    Node::start(RULES_4, &lab, &place, &[]).is_whole_and_works();
+    let host = RULES_4.restored(&lab);
+    Node::start(RULES_4, &lab, &host, &[]).is_whole_and_works();
 }
 
 #[test]
@@ -307,8 +303,8 @@ fn archive_is_read_and_grows(release: Release) {
     settings.push(("ZKPNET_TASKS__RETENTION_COUNT", "1".to_owned()));
     settings.push(("ZKPNET_TASKS__RETENTION_MIN", "0ms".to_owned()));
     let lab = Lab::new();
-    let place = release.old_folder(&lab);
-    let node = Node::start(release, &lab, &place, &settings);
+    let host = release.old_folder(&lab);
+    let node = Node::start(release, &lab, &host, &settings);
     node.has_tasks("archived");
     node.proves_the_queued_tasks();
     let all = ["archived", "finished", "queued"].iter().flat_map(|part| release.each(part));
@@ -333,8 +329,8 @@ fn archive_is_read_and_grows(release: Release) {
 fn a_folder_and_a_backup_of_6b15ca9_keep_checked_keys_prepared_points_and_tasks() {
     for open in [Release::old_folder, Release::restored] {
         let lab = Lab::new();
-        let place = open(RULES_7, &lab);
-        let node = Node::start(RULES_7, &lab, &place, &[]);
+        let host = open(RULES_7, &lab);
+        let node = Node::start(RULES_7, &lab, &host, &[]);
         node.has_circuits();
         node.has_tasks("finished");
         assert_eq!(node.get("operator", "workers")["workers"], json!([]), "its worker has retired");
@@ -348,8 +344,8 @@ fn a_folder_and_a_backup_of_6b15ca9_keep_checked_keys_prepared_points_and_tasks(
 fn a_folder_and_a_backup_of_d6365a7f_keep_all_that_its_commands_stored() {
     for open in [Release::old_folder, Release::restored] {
         let lab = Lab::new();
-        let place = open(RULES_8, &lab);
-        let node = Node::start(RULES_8, &lab, &place, &[]);
+        let host = open(RULES_8, &lab);
+        let node = Node::start(RULES_8, &lab, &host, &[]);
         node.has_tenants_and_their_api_keys();
         assert_eq!(node.send("gone", "GET", "tasks", "").status, 401, "its tenant was deleted");
         assert_eq!(node.send("circuit", "GET", "tasks", "").status, 403, "it can only prove");
@@ -367,20 +363,20 @@ fn a_folder_and_a_backup_of_d6365a7f_keep_all_that_its_commands_stored() {
 #[cfg_attr(unix, ignore = "is slow")]
 fn a_folder_of_d6365a7f_stays_whole_if_its_node_is_killed_while_it_is_converted() {
     let lab = Lab::new();
-    let place = RULES_8.old_folder(&lab);
+    let host = RULES_8.old_folder(&lab);
     // The records are converted at this line, and the files after it.
     for (start, pause_ms) in [0, 20, 200].into_iter().enumerate() {
-        let process = lab.coordinator(&place, &Entrance::Has);
+        let process = lab.coordinator(&host, &JoinMode::Has);
         match start {
             0 => {
                 poll_until("the new rules", || process.said().contains("newer rules").then_some(()))
             }
-            _ => lab.ready(&place),
+            _ => lab.ready(&host),
         }
         std::thread::sleep(Duration::from_millis(pause_ms));
         process.kill();
     }
-    let node = Node::start(RULES_8, &lab, &place, &[]);
+    let node = Node::start(RULES_8, &lab, &host, &[]);
     node.has_circuits();
     node.has_tasks("finished");
     node.proves_the_queued_tasks();
@@ -392,8 +388,8 @@ fn a_folder_of_d6365a7f_stays_whole_if_its_node_is_killed_while_it_is_converted(
 fn a_folder_and_a_backup_of_009496f6_keep_tasks_usage_and_the_audit_record() {
     for open in [Release::old_folder, Release::restored] {
         let lab = Lab::new();
-        let place = open(RULES_9, &lab);
-        let node = Node::start(RULES_9, &lab, &place, &[]);
+        let host = open(RULES_9, &lab);
+        let node = Node::start(RULES_9, &lab, &host, &[]);
         node.has_tenants_and_their_api_keys();
         node.has_circuits();
         node.has_tasks("finished");

@@ -4,7 +4,7 @@
 //!
 //! A change that cannot read the fixture needs a new format version, not a new fixture.
 
-use crate::operations::support::lab::{Entrance, Lab, inspected, proved, submit_until_taken};
+use crate::operations::support::lab::{JoinMode, Lab, inspected, proved, submit_until_taken};
 use crate::operations::support::{poll_until, said_with, zkpnet};
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
@@ -28,37 +28,37 @@ pub(crate) fn tar(args: &[&str], folder: &Path) {
 #[cfg_attr(windows, ignore = "needs Unix: tar")]
 fn a_coordinators_folder_of_0_1_0_is_opened_and_worked_on() {
     let lab = Lab::new();
-    let place = lab.place("coordinator-1", "old");
-    std::fs::create_dir_all(&place.data).unwrap();
+    let host = lab.host("coordinator-1", "old");
+    std::fs::create_dir_all(&host.data).unwrap();
     let archive = fixture().join("coordinator.tar.gz");
-    tar(&["xzf", archive.to_str().unwrap()], &place.data);
-    std::fs::rename(place.data.join("data.key"), lab.path("data.key")).unwrap();
+    tar(&["xzf", archive.to_str().unwrap()], &host.data);
+    std::fs::rename(host.data.join("data.key"), lab.path("data.key")).unwrap();
     let expected = expected();
-    let found = inspected(&place.raft_dir());
+    let found = inspected(&host.raft_dir());
     for name in ["state_hash", "applied", "tasks", "circuits", "workers", "cluster", "store"] {
         assert_eq!(found[name], expected[name], "{name} of {found}");
     }
     let [snapshot] = &found["snapshots"].as_array().unwrap()[..] else { panic!("{found}") };
     assert_eq!(snapshot["error"], Value::Null, "{found}");
 
-    let _process = lab.coordinator(&place, &Entrance::Has);
-    lab.ready(&place);
-    let client = place.client();
+    let _process = lab.coordinator(&host, &JoinMode::Has);
+    lab.ready(&host);
+    let client = host.client();
     let done = expected["completed"].as_str().unwrap();
     assert_eq!(proved(&client, done)["proof"], expected["proof"], "the proof of an old task");
     for (task, status) in expected["ended"].as_object().unwrap() {
-        let answer = client.get(&format!("/api/v1/tasks/{task}")).unwrap();
-        assert_eq!(answer.body["status"], *status, "{answer:?}");
+        let response = client.get(&format!("/api/v1/tasks/{task}")).unwrap();
+        assert_eq!(response.body["status"], *status, "{response:?}");
     }
-    let _worker = lab.worker(std::slice::from_ref(&place));
+    let _worker = lab.worker(std::slice::from_ref(&host));
     // Five levels need a circuit that the old ledger does not know. The key of the old circuit is
     // not in the fixture.
     let leaves: Vec<String> = (0..32).map(|leaf| format!("0x{leaf:x}")).collect();
     let new = poll_until("a submission to be taken", || {
         let body = json!({"leaves": leaves, "leaf_index": 7});
-        let answer =
+        let response =
             client.post("/api/v1/tasks/merkle", &[("Idempotency-Key", "new")], &body).ok()?;
-        answer.body["task_id"].as_str().map(str::to_owned)
+        response.body["task_id"].as_str().map(str::to_owned)
     });
     proved(&client, &new);
 }
@@ -75,7 +75,7 @@ fn a_backup_of_0_1_0_is_whole_and_is_restored() {
         &["xzf", fixture().join("coordinator.tar.gz").to_str().unwrap(), "./data.key"],
         &lab.path(""),
     );
-    let new = lab.place("coordinator-1", "new");
+    let new = lab.host("coordinator-1", "new");
     said_with(0, &lab.restore(&file, &new));
     let found = inspected(&new.raft_dir());
     let expected = expected();
@@ -83,7 +83,7 @@ fn a_backup_of_0_1_0_is_whole_and_is_restored() {
         (&found["state_hash"], &found["tasks"]),
         (&expected["state_hash"], &expected["tasks"])
     );
-    let _process = lab.coordinator(&new, &Entrance::Has);
+    let _process = lab.coordinator(&new, &JoinMode::Has);
     lab.ready(&new);
     let done = expected["completed"].as_str().unwrap();
     assert_eq!(proved(&new.client(), done)["proof"], expected["proof"]);

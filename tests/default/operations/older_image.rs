@@ -17,7 +17,8 @@ fn lead(hosts: &Hosts, number: u8) -> u64 {
     until("a transfer", || {
         hosts.answer(&format!("zkpnet cluster transfer-leader {name} --context cluster/{name}"));
         let status = hosts.answer(&format!("zkpnet cluster status --context cluster/{name}"));
-        let own = status["members"].as_array()?.iter().find(|it| it["name"] == name.as_str())?;
+        let own =
+            status["members"].as_array()?.iter().find(|member| member["name"] == name.as_str())?;
         own["term"].as_u64().filter(|_| own["state"] == "Leader")
     })
 }

@@ -1,7 +1,7 @@
 //! A new cluster restored from a backup serves everything that was acknowledged before the backup.
 
 use crate::operations::support::lab::{
-    Entrance, Lab, Load, Place, field, inspected, proved, submit, submit_to_leader,
+    Host, JoinMode, Lab, Load, field, inspected, proved, submit, submit_to_leader,
     submit_until_taken,
 };
 use crate::operations::support::system::assert_private;
@@ -12,17 +12,17 @@ use zkpnet_test_support::Bounded as _;
 #[ignore = "is slow"]
 fn a_backup_under_load_is_restored_into_a_new_cluster_of_one_that_grows_to_three() {
     let lab = Lab::new();
-    let old = lab.places(3, "old");
+    let old = lab.hosts(3, "old");
     let processes: Vec<_> =
-        old.iter().map(|place| lab.coordinator(place, &Entrance::Founds(&old))).collect();
+        old.iter().map(|host| lab.coordinator(host, &JoinMode::Founds(&old))).collect();
     let worker = lab.worker(&old);
-    old.iter().for_each(|place| lab.ready(place));
+    old.iter().for_each(|host| lab.ready(host));
     let first = submit_to_leader(&old, 1);
     let proof = proved(&old[0].client(), &first)["proof"].clone();
 
     // One worker with one slot proves more slowly than this submits, so that tasks are queued,
     // leased and completed.
-    let load = Load::start(old.iter().map(Place::client).collect());
+    let load = Load::start(old.iter().map(Host::client).collect());
     poll_until("tasks of all kinds", || (load.taken().len() >= 16).then_some(()));
     let mut before = load.taken();
     before.push((1, first.clone()));
@@ -46,9 +46,9 @@ fn a_backup_under_load_is_restored_into_a_new_cluster_of_one_that_grows_to_three
     // All disks are lost.
     worker.kill();
     processes.into_iter().for_each(Process::kill);
-    old.iter().for_each(|place| std::fs::remove_dir_all(&place.data).unwrap());
+    old.iter().for_each(|host| std::fs::remove_dir_all(&host.data).unwrap());
 
-    let new = lab.places(3, "new");
+    let new = lab.hosts(3, "new");
     said_with(0, &lab.restore(&file, &new[0]));
     let found = inspected(&new[0].raft_dir());
     assert_eq!(found["state_hash"], field(&taken, "state_hash"), "{found}");
@@ -60,11 +60,11 @@ fn a_backup_under_load_is_restored_into_a_new_cluster_of_one_that_grows_to_three
         "there is nothing left to prove: {found}"
     );
 
-    let one = lab.coordinator(&new[0], &Entrance::Has);
+    let one = lab.coordinator(&new[0], &JoinMode::Has);
     lab.ready(&new[0]);
     let usage = poll_until("the usage", || {
-        let answer = new[0].client().get("/api/v1/usage/totals?from=2020-01-01").ok()?;
-        (answer.status == 200).then_some(answer.body)
+        let response = new[0].client().get("/api/v1/usage/totals?from=2020-01-01").ok()?;
+        (response.status == 200).then_some(response.body)
     });
     assert_eq!(usage["total"]["completed"], found["tasks"]["completed"], "{usage}");
     // A worker of the same name, in a new incarnation: the leases of the old one return to the
@@ -86,7 +86,7 @@ fn a_backup_under_load_is_restored_into_a_new_cluster_of_one_that_grows_to_three
     proved(&client, &later);
 
     let _others: Vec<_> =
-        new[1..].iter().map(|place| lab.coordinator(place, &Entrance::Joins(&new[0]))).collect();
+        new[1..].iter().map(|host| lab.coordinator(host, &JoinMode::Joins(&new[0]))).collect();
     lab.has_three_voters(&new[0]);
     one.kill();
     let last = submit_to_leader(&new[1..], 3);

@@ -1,41 +1,41 @@
 //! A script replaces coordinators one after the other, as in docs/production.md.
 
-use crate::operations::support::lab::{Entrance, Lab, Place, field, submit_to_leader};
+use crate::operations::support::lab::{Host, JoinMode, Lab, field, submit_to_leader};
 use crate::operations::support::{Process, poll_until, said_with, zkpnet};
 use std::path::Path;
 use std::process::{Command, Output};
 use zkpnet_test_support::Bounded as _;
 
 /// Starts three voters, and waits until they are healthy.
-fn cluster(lab: &Lab) -> (Vec<Place>, Vec<Process>) {
-    let places = lab.places(3, "data");
+fn cluster(lab: &Lab) -> (Vec<Host>, Vec<Process>) {
+    let hosts = lab.hosts(3, "data");
     let processes =
-        places.iter().map(|place| lab.coordinator(place, &Entrance::Founds(&places))).collect();
-    said_with(0, &wait(&places[0], "3m"));
-    (places, processes)
+        hosts.iter().map(|host| lab.coordinator(host, &JoinMode::Founds(&hosts))).collect();
+    said_with(0, &wait(&hosts[0], "3m"));
+    (hosts, processes)
 }
 
 /// Waits until the cluster has been healthy for a second.
-fn wait(place: &Place, timeout: &str) -> Output {
+fn wait(host: &Host, timeout: &str) -> Output {
     let mut command = zkpnet();
     command.args(["cluster", "wait", "--healthy", "--stable-for", "1s", "--timeout", timeout]);
-    command.args(["--server", &place.server()]).bounded_output().unwrap()
+    command.args(["--server", &host.server()]).bounded_output().unwrap()
 }
 
 #[test]
 #[ignore = "is slow"]
 fn a_member_that_was_just_killed_is_shown_as_missing_and_the_exit_code_says_so() {
     let lab = Lab::new();
-    let (places, mut processes) = cluster(&lab);
-    said_with(0, &wait(&places[0], "2m"));
+    let (hosts, mut processes) = cluster(&lab);
+    said_with(0, &wait(&hosts[0], "2m"));
     processes.pop().unwrap().kill();
-    let status = lab.operate(&places[0], &["status", "--output", "json"]);
+    let status = lab.operate(&hosts[0], &["status", "--output", "json"]);
     assert_eq!(status.status.code(), Some(1), "{status:?}");
     assert_eq!(field(&status, "members")[2]["reachable"], false);
-    let told = said_with(1, &lab.operate(&places[0], &["status"]));
+    let told = said_with(1, &lab.operate(&hosts[0], &["status"]));
     assert!(told.contains("NOT HEALTHY: coordinator-3 does not answer"), "{told}");
     assert!(
-        said_with(3, &wait(&places[0], "2s")).contains("waiting: coordinator-3 does not answer")
+        said_with(3, &wait(&hosts[0], "2s")).contains("waiting: coordinator-3 does not answer")
     );
 }
 
@@ -43,7 +43,7 @@ fn a_member_that_was_just_killed_is_shown_as_missing_and_the_exit_code_says_so()
 /// `ssh`, `restart` is called instead.
 fn run_documented_script(
     lab: &Lab,
-    places: &[Place],
+    hosts: &[Host],
     wait: &str,
     mut restart: impl FnMut(usize),
 ) -> Output {
@@ -71,8 +71,8 @@ fn run_documented_script(
     let page = std::fs::read_to_string(page).unwrap();
     let upgrades = page.split("\n## Upgrades\n").nth(1).unwrap();
     let script = upgrades.split("```sh\n").nth(1).unwrap().split("```").next().unwrap();
-    for (host, place) in HOSTS.iter().zip(places) {
-        std::fs::write(lab.path(&format!("{host}.port")), place.http.to_string()).unwrap();
+    for (host, machine) in HOSTS.iter().zip(hosts) {
+        std::fs::write(lab.path(&format!("{host}.port")), machine.http.to_string()).unwrap();
     }
     let mut bash = Command::new("bash");
     bash.args(["-c", &format!("{MACHINES}\n{script}")]).current_dir(lab.path("."));
@@ -95,18 +95,18 @@ fn run_documented_script(
 #[cfg_attr(unix, ignore = "is slow")]
 fn the_documented_upgrade_restarts_all_and_leaves_a_healthy_cluster() {
     let lab = Lab::new();
-    let (places, processes) = cluster(&lab);
+    let (hosts, processes) = cluster(&lab);
     let mut processes: Vec<_> = processes.into_iter().map(Some).collect();
     let mut restarted = Vec::new();
-    let ended = run_documented_script(&lab, &places, "3m", |place| {
-        processes[place].take().unwrap().stop();
-        processes[place] = Some(lab.coordinator(&places[place], &Entrance::Has));
-        restarted.push(place);
+    let ended = run_documented_script(&lab, &hosts, "3m", |host| {
+        processes[host].take().unwrap().stop();
+        processes[host] = Some(lab.coordinator(&hosts[host], &JoinMode::Has));
+        restarted.push(host);
     });
     said_with(0, &ended);
     restarted.sort_unstable();
     assert_eq!(restarted, [0, 1, 2]);
-    said_with(0, &lab.operate(&places[0], &["status"]));
+    said_with(0, &lab.operate(&hosts[0], &["status"]));
 }
 
 #[test]
@@ -114,14 +114,14 @@ fn the_documented_upgrade_restarts_all_and_leaves_a_healthy_cluster() {
 #[cfg_attr(unix, ignore = "is slow")]
 fn the_documented_upgrade_ends_at_the_first_coordinator_that_does_not_stay_up() {
     let lab = Lab::new();
-    let (places, processes) = cluster(&lab);
+    let (hosts, processes) = cluster(&lab);
     let mut processes: Vec<_> = processes.into_iter().map(Some).collect();
     let mut restarted = 0;
-    let ended = run_documented_script(&lab, &places, "15s", |place| {
-        processes[place].take().unwrap().stop();
+    let ended = run_documented_script(&lab, &hosts, "15s", |host| {
+        processes[host].take().unwrap().stop();
         // The new release starts, joins its cluster, and dies soon after.
-        let process = lab.coordinator(&places[place], &Entrance::Has);
-        lab.ready(&places[place]);
+        let process = lab.coordinator(&hosts[host], &JoinMode::Has);
+        lab.ready(&hosts[host]);
         std::thread::spawn(move || {
             std::thread::sleep(std::time::Duration::from_secs(1));
             process.kill();
@@ -131,5 +131,5 @@ fn the_documented_upgrade_ends_at_the_first_coordinator_that_does_not_stay_up() 
     let said = said_with(3, &ended);
     assert_eq!(restarted, 1, "{said}");
     // The other two are still a majority.
-    submit_to_leader(&places, 1);
+    submit_to_leader(&hosts, 1);
 }

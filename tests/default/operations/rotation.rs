@@ -2,7 +2,7 @@
 //! afterwards, because open connections hide a process that still has the old ones.
 
 use crate::operations::deployment::Deployment;
-use crate::operations::support::lab::{Entrance, Lab, proved, submit_to_leader};
+use crate::operations::support::lab::{JoinMode, Lab, proved, submit_to_leader};
 use crate::operations::support::{DevNode, Process, poll_until, said_with, zkpnet};
 use serde_json::Value;
 use std::fs;
@@ -114,10 +114,11 @@ fn the_old_ca_stays_while_a_host_keeps_one_of_its_certificates() {
 /// Makes a change, and waits until each process has logged `text` so many more times.
 fn until_logged(processes: &[Process], times: &[usize], text: &str, change: impl FnOnce()) {
     let count = |process: &Process| process.said().matches(text).count();
-    let due: Vec<usize> = processes.iter().zip(times).map(|(it, more)| count(it) + more).collect();
+    let due: Vec<usize> =
+        processes.iter().zip(times).map(|(process, more)| count(process) + more).collect();
     change();
     poll_until(text, || {
-        processes.iter().zip(&due).all(|(it, due)| count(it) >= *due).then_some(())
+        processes.iter().zip(&due).all(|(process, due)| count(process) >= *due).then_some(())
     });
 }
 
@@ -186,7 +187,7 @@ fn the_manuals_steps_replace_everything_and_fail_no_request() {
         let traffic = Arc::new((&application, &deployment));
         let goes_on = Arc::downgrade(&traffic);
         scope.spawn(move || {
-            while let Some((application, deployment)) = goes_on.upgrade().map(|it| *it) {
+            while let Some((application, deployment)) = goes_on.upgrade().map(|state| *state) {
                 application.lock().unwrap().submit(deployment);
                 std::thread::sleep(Duration::from_millis(500));
             }
@@ -235,14 +236,15 @@ fn rotate(
 #[ignore = "is slow; scripts/test.sh runs it"]
 fn a_cluster_without_certificates_changes_its_token_and_refuses_a_hasty_data_key() {
     let lab = Lab::new();
-    let places = lab.places(3, "node");
+    let hosts = lab.hosts(3, "node");
     let mut all: Vec<_> =
-        places.iter().map(|place| lab.coordinator(place, &Entrance::Founds(&places))).collect();
-    all.push(lab.worker(&places));
-    let prove = |number| proved(&places[0].client(), &submit_to_leader(&places, number));
+        hosts.iter().map(|host| lab.coordinator(host, &JoinMode::Founds(&hosts))).collect();
+    all.push(lab.worker(&hosts));
+    let prove = |number| proved(&hosts[0].client(), &submit_to_leader(&hosts, number));
     prove(1);
     let write = |name: &str, lines: &[&str]| fs::write(lab.path(name), lines.join("\n")).unwrap();
-    let (old, new) = (fs::read_to_string(lab.path("token")).unwrap(), "ab".repeat(32));
+    let old = fs::read_to_string(lab.path("token")).unwrap();
+    let new = "ab".repeat(32);
     for (lines, number) in [&[&*old, &new][..], &[&new, &old], &[&new]].into_iter().zip(2..) {
         until_logged(&all, &[1; 4], "new tokens are in use", || write("token", lines));
         prove(number);
@@ -253,10 +255,10 @@ fn a_cluster_without_certificates_changes_its_token_and_refuses_a_hasty_data_key
     }
     assert!(all.iter().all(|process| !process.said().contains("new data keys are in use")));
     write("data.key", &[&old]);
-    for (place, number) in places.iter().zip(5..) {
+    for (host, number) in hosts.iter().zip(5..) {
         all.remove(0).stop();
-        all.push(lab.coordinator(place, &Entrance::Has));
-        lab.has_three_voters(place);
+        all.push(lab.coordinator(host, &JoinMode::Has));
+        lab.has_three_voters(host);
         prove(number);
     }
 }
@@ -270,7 +272,8 @@ fn a_single_node_follows_its_own_token_and_data_key() {
         let bearer = format!("Bearer {}", token.trim());
         node.client.send("GET", "/api/v1/keys", &[("authorization", &bearer)], &[]).unwrap().status
     };
-    let (old, new) = (fs::read_to_string(path("admin.token")).unwrap(), "ab".repeat(32));
+    let old = fs::read_to_string(path("admin.token")).unwrap();
+    let new = "ab".repeat(32);
     fs::write(path("admin.token"), &new).unwrap();
     poll_until("the new token", || (status(&new) == 200).then_some(()));
     assert_eq!(status(&old), 401);

@@ -78,7 +78,8 @@ impl History {
 
     /// Rare commands: wrong clocks, and an archive that is switched on and off.
     fn rarity(&mut self, ledger: &Ledger) -> Command {
-        let (term, standing) = (Term(1 + self.below(20) / 19), ledger.archive());
+        let term = Term(1 + self.below(20) / 19);
+        let status = ledger.archive();
         match self.below(10) {
             0 => {
                 self.now += self.below(30 * 86_400_000);
@@ -97,10 +98,7 @@ impl History {
                 let count = [0, 5, 300][self.below(3) as usize];
                 Command::SetPolicy(Policy { retention_count: count, ..policy() })
             }
-            _ => Command::Archived {
-                term,
-                position: standing.archived + self.below(standing.lag + 2),
-            },
+            _ => Command::Archived { term, position: status.archived + self.below(status.lag + 2) },
         }
     }
 
@@ -172,8 +170,10 @@ impl History {
 
     /// Commands about tenants, their quotas and their API keys, and leases that are recalled.
     fn about_tenants(&mut self, ledger: &Ledger) -> Command {
-        let (at, term) = (UnixMillis(self.now), Term(1 + self.below(20) / 19));
-        let (tenant, key) = (TenantId(self.below(4)), KeyId(self.below(40)));
+        let at = UnixMillis(self.now);
+        let term = Term(1 + self.below(20) / 19);
+        let tenant = TenantId(self.below(4));
+        let key = KeyId(self.below(40));
         let later = (self.below(2) == 0).then_some(at.plus(40_000));
         let mut limit = |usual: u64| (self.below(3) == 0).then_some(usual);
         let quota = Quota {
@@ -214,7 +214,8 @@ impl History {
     /// Commands about blobs. Few digests are used, and some are those of circuits' files and keys.
     fn about_blobs(&mut self) -> LogCommand {
         use Purpose::{Found, Input, Made, Upload, Uploaded};
-        let (at, digest) = (UnixMillis(self.now), Digest([self.below(8) as u8; 32]));
+        let at = UnixMillis(self.now);
+        let digest = Digest([self.below(8) as u8; 32]);
         let purpose = [Input, Input, Input, Upload, Uploaded, Made, Found][self.below(7) as usize];
         let key = StagedKey { purpose, tenant: TenantId(self.below(2)), digest };
         let blob = Staging { key, bytes: self.below(3_000), is_streamed: self.below(8) == 0 };
@@ -222,7 +223,8 @@ impl History {
             0..16 => BlobCommand::Stage { blob, tenant_input_bytes_max: 20_000, at },
             16..18 => BlobCommand::Release(vec![key]),
             18 => {
-                let (inputs, keys) = (vec![(self.task(), blob)], vec![(digest, blob.bytes)]);
+                let inputs = vec![(self.task(), blob)];
+                let keys = vec![(digest, blob.bytes)];
                 BlobCommand::Note { inputs, keys, others: Vec::new(), at }
             }
             19 => BlobCommand::Complete,
@@ -246,7 +248,8 @@ impl History {
     fn about_ends(&mut self, ledger: &Ledger) -> Command {
         let is_late = ledger.applied().0 > ENTRIES * 7 / 8;
         let tenant = TenantId(if is_late { self.below(3) } else { 2 + self.below(6) });
-        let (cancel_tasks, at) = (self.below(2) == 0, UnixMillis(self.now));
+        let cancel_tasks = self.below(2) == 0;
+        let at = UnixMillis(self.now);
         match self.below(3) {
             0 => Command::SignOut { key: KeyId(self.below(40)), ends_at: at },
             _ => Command::DeleteTenant { tenant, cancel_tasks, at },
@@ -278,7 +281,8 @@ impl History {
             }
             _ => {}
         }
-        let (mut groups, mut fields) = (Vec::new(), Vec::new());
+        let mut groups = Vec::new();
+        let mut fields = Vec::new();
         for _ in 0..=self.below(3) {
             let mut task = self.submit();
             task.tenant = TenantId::DEFAULT;
@@ -346,11 +350,12 @@ impl History {
         }
         match self.released(ledger) {
             Current(command) if self.rules > RulesVersion(8) => {
-                let mut effort = Effort { cpu_us: self.below(1_000), ..Effort::default() };
+                let mut resource_usage =
+                    ResourceUsage { cpu_us: self.below(1_000), ..ResourceUsage::default() };
                 if self.rules > RulesVersion(9) {
-                    effort.gpu_us = self.below(3);
+                    resource_usage.gpu_us = self.below(3);
                 }
-                Current(command.with_effort((self.below(4) > 0).then_some(effort)))
+                Current(command.with_resource_usage((self.below(4) > 0).then_some(resource_usage)))
             }
             command => command,
         }
@@ -448,7 +453,8 @@ impl History {
             }
             93..94 => Command::DrainWorker { worker, incarnation },
             94..95 if self.rules > RulesVersion(6) => {
-                let session = ledger.worker(&worker).map_or(0, |it| it.session) + self.below(8) / 7;
+                let session =
+                    ledger.worker(&worker).map_or(0, |record| record.session) + self.below(8) / 7;
                 Command::RetireWorker { worker, session, at }
             }
             94..96 => Command::LoseWorker { term, worker, incarnation, at },
@@ -613,7 +619,8 @@ fn the_seventh_and_all_later_rules_decide_as_pinned() {
 }
 
 fn compare(rules: RulesVersion, file: &str) {
-    let (mut node, restart_every) = (Node::default(), usual_or_long(97, 1));
+    let mut node = Node::default();
+    let restart_every = usual_or_long(97, 1);
     let mut history =
         History { rng: ChaCha8Rng::seed_from_u64(11), now: BEGAN, submitted: 0, rules };
     let circuit = pinned_circuit();
@@ -623,7 +630,8 @@ fn compare(rules: RulesVersion, file: &str) {
         waiting.push(Command::RaiseRules { to: rules });
     }
     let mut replies = blake3::Hasher::new();
-    let (mut taken, mut refused) = (0, 0);
+    let mut taken = 0;
+    let mut refused = 0;
     let mut text = String::from(
         "# Written by tests/operations/rules.rs: after entry, answers so far, records\n",
     );

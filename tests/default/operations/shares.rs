@@ -1,16 +1,16 @@
 //! Tenants that share workers, and tasks that wait inside a worker.
 
-use crate::operations::support::lab::{Entrance, Lab, Place};
+use crate::operations::support::lab::{Host, JoinMode, Lab};
 use crate::operations::support::{Client, Process, poll_until, succeeded, zkpnet};
 use serde_json::{Value, json};
 use zkpnet_test_support::Bounded as _;
 
 /// A coordinator without workers, so that all tasks are queued before the first proof.
-fn coordinator(lab: &Lab, places: &[Place]) -> Process {
+fn coordinator(lab: &Lab, hosts: &[Host]) -> Process {
     // A worker that a busy machine delays must not be lost.
     let settings = [("ZKPNET_TASKS__LEASE_DURATION", "60s".to_owned())];
-    let process = lab.coordinator_with(&places[0], &Entrance::Founds(places), &settings);
-    lab.ready(&places[0]);
+    let process = lab.coordinator_with(&hosts[0], &JoinMode::Founds(hosts), &settings);
+    lab.ready(&hosts[0]);
     process
 }
 
@@ -20,10 +20,10 @@ struct Tenant {
 }
 
 impl Tenant {
-    fn add(lab: &Lab, place: &Place, name: &str) -> Self {
+    fn add(lab: &Lab, host: &Host, name: &str) -> Self {
         let operator = |args: &[&str]| {
             let mut command = zkpnet();
-            command.args(args).arg("--server").arg(place.server());
+            command.args(args).arg("--server").arg(host.server());
             command.arg("--token-file").arg(lab.path("token"));
             command
         };
@@ -38,15 +38,15 @@ impl Tenant {
         });
         let said = succeeded(&mut operator(&["keys", "create", "app", "--tenant", name]));
         let key = said.split_whitespace().find(|word| word.starts_with("zkp_")).unwrap();
-        Self { client: place.client(), authorization: format!("Bearer {key}") }
+        Self { client: host.client(), authorization: format!("Bearer {key}") }
     }
 
     fn submit(&self) -> String {
         let body = json!({"leaves": ["0x1", "0x2"], "leaf_index": 0});
         let headers = [("authorization", self.authorization.as_str())];
-        let answer = self.client.post("/api/v1/tasks/merkle", &headers, &body).unwrap();
-        assert_eq!(answer.status, 202, "{answer:?}");
-        answer.body["task_id"].as_str().unwrap().to_owned()
+        let response = self.client.post("/api/v1/tasks/merkle", &headers, &body).unwrap();
+        assert_eq!(response.status, 202, "{response:?}");
+        response.body["task_id"].as_str().unwrap().to_owned()
     }
 
     fn get(&self, path: &str) -> Value {
@@ -70,14 +70,14 @@ fn time<'a>(document: &'a Value, field: &str) -> Option<&'a str> {
 #[ignore = "is slow"]
 fn a_fifth_tenants_task_does_not_wait_for_the_backlogs_of_four() {
     let lab = Lab::new();
-    let places = lab.places(1, "coordinator");
-    let _coordinator = coordinator(&lab, &places);
-    let busy = ["a", "b", "c", "d"].map(|name| Tenant::add(&lab, &places[0], name));
-    let quiet = Tenant::add(&lab, &places[0], "quiet");
+    let hosts = lab.hosts(1, "coordinator");
+    let _coordinator = coordinator(&lab, &hosts);
+    let busy = ["a", "b", "c", "d"].map(|name| Tenant::add(&lab, &hosts[0], name));
+    let quiet = Tenant::add(&lab, &hosts[0], "quiet");
     let backlogs = busy.each_ref().map(|tenant| [(); 8].map(|()| tenant.submit()));
     let single = quiet.submit();
     // Behind slow proofs, the task reserves one worker. A second one could get other leases first.
-    let _worker = lab.worker_with("worker-1", &places, &[]);
+    let _worker = lab.worker_with("worker-1", &hosts, &[]);
     quiet.completed(&single);
     let explained = quiet.get(&format!("{single}/explain"));
     let granted = time(&explained["attempts"][0], "granted_at").unwrap();
@@ -92,13 +92,13 @@ fn a_fifth_tenants_task_does_not_wait_for_the_backlogs_of_four() {
 #[ignore = "is slow"]
 fn an_attempt_starts_when_the_worker_has_a_thread_for_it() {
     let lab = Lab::new();
-    let places = lab.places(1, "coordinator");
-    let _coordinator = coordinator(&lab, &places);
-    let tenant = Tenant::add(&lab, &places[0], "shop");
+    let hosts = lab.hosts(1, "coordinator");
+    let _coordinator = coordinator(&lab, &hosts);
+    let tenant = Tenant::add(&lab, &hosts[0], "shop");
     let tasks = [(); 24].map(|()| tenant.submit());
     let settings =
         [("ZKPNET_PROVER__SLOTS", "24".to_owned()), ("ZKPNET_PROVER__THREADS", "1".to_owned())];
-    let _worker = lab.worker_with("worker-1", &places, &settings);
+    let _worker = lab.worker_with("worker-1", &hosts, &settings);
     let tasks = tasks.map(|task| tenant.completed(&task));
     let last_start = tasks.iter().map(|task| time(task, "started_at").unwrap()).max();
     let first_end = tasks.iter().map(|task| time(task, "completed_at").unwrap()).min();

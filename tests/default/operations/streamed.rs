@@ -1,7 +1,7 @@
 //! Backups on standard output and standard input succeed only if they are whole.
 
 use crate::operations::interrupted::answer_once;
-use crate::operations::support::lab::{Entrance, Lab, field};
+use crate::operations::support::lab::{JoinMode, Lab, field};
 use crate::operations::support::{said_with, zkpnet};
 use serde_json::Value;
 use std::fs::{self, File};
@@ -23,7 +23,8 @@ fn verify(lab: &Lab, bytes: &[u8]) -> Output {
 
 fn stream(lab: &Lab, source: &str) -> Vec<u8> {
     let files = || fs::read_dir(lab.path("")).unwrap().count();
-    let (before, mut command) = (files(), backup(lab, &format!("--out - -o json {source}")));
+    let before = files();
+    let mut command = backup(lab, &format!("--out - -o json {source}"));
     let taken = command.bounded_output().unwrap();
     said_with(0, &taken);
     let (reader, writer) = std::io::pipe().unwrap();
@@ -56,14 +57,15 @@ fn writing_to(output: impl Into<Stdio>, command: &mut Command) -> Output {
 #[test]
 fn a_stream_leaves_no_file_and_fails_if_it_is_cut_damaged_or_unread() {
     let lab = Lab::new();
-    let places = lab.places(1, "data");
-    let process = lab.coordinator(&places[0], &Entrance::Founds(&places));
-    lab.ready(&places[0]);
-    stream(&lab, &format!("--token-file token --server {}", places[0].server()));
+    let hosts = lab.hosts(1, "data");
+    let process = lab.coordinator(&hosts[0], &JoinMode::Founds(&hosts));
+    lab.ready(&hosts[0]);
+    stream(&lab, &format!("--token-file token --server {}", hosts[0].server()));
     process.stop();
     let whole = stream(&lab, "--from-data-dir data-1/raft");
 
-    let (cut, mut changed) = (&whole[..whole.len() - 1], whole.clone());
+    let cut = &whole[..whole.len() - 1];
+    let mut changed = whole.clone();
     *changed.last_mut().unwrap() ^= 1;
     for (bytes, cause) in [(cut, "is cut short"), (&changed, "is damaged")] {
         for output in [verify(&lab, bytes), stream_from_mock(&lab, bytes.len(), bytes)] {

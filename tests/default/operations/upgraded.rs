@@ -4,7 +4,7 @@
 //! (`tests/fixtures/formats-0.1.0/`), and the others got their state from it.
 
 use crate::operations::old_files::{expected, fixture, tar};
-use crate::operations::support::lab::{Entrance, Lab, Place, inspected, proved};
+use crate::operations::support::lab::{Host, JoinMode, Lab, inspected, proved};
 use crate::operations::support::{Client, LIMIT, Process, poll_until};
 use serde_json::json;
 use std::net::TcpListener;
@@ -45,8 +45,10 @@ struct Submitter {
 
 impl Submitter {
     fn start(clients: Vec<Client>) -> Self {
-        let (stop, taken) = (Arc::new(AtomicBool::new(false)), Arc::new(Mutex::new(Vec::new())));
-        let (stopped, takes) = (Arc::clone(&stop), Arc::clone(&taken));
+        let stop = Arc::new(AtomicBool::new(false));
+        let taken = Arc::new(Mutex::new(Vec::new()));
+        let stopped = Arc::clone(&stop);
+        let takes = Arc::clone(&taken);
         let thread = std::thread::spawn(move || {
             let began = Instant::now();
             for number in 0.. {
@@ -87,25 +89,25 @@ impl Submitter {
 }
 
 /// Waits for a cluster of three voters that all answer and have the same state.
-fn is_whole(lab: &Lab, places: &[Place]) {
-    places.iter().for_each(|place| lab.ready(place));
-    lab.has_three_voters(&places[0]);
+fn is_whole(lab: &Lab, hosts: &[Host]) {
+    hosts.iter().for_each(|host| lab.ready(host));
+    lab.has_three_voters(&hosts[0]);
 }
 
 /// The place of the leader, once all coordinators agree on it.
-fn leading(places: &[Place]) -> usize {
+fn leading(hosts: &[Host]) -> usize {
     let leads =
-        |place: &Place| place.client().get("/health").ok()?.body["raft"]["is_leader"].as_bool();
+        |host: &Host| host.client().get("/health").ok()?.body["raft"]["is_leader"].as_bool();
     poll_until("one leader", || {
-        let leads: Vec<bool> = places.iter().map(leads).collect::<Option<_>>()?;
+        let leads: Vec<bool> = hosts.iter().map(leads).collect::<Option<_>>()?;
         (leads.iter().filter(|leads| **leads).count() == 1)
             .then(|| leads.iter().position(|leads| *leads))?
     })
 }
 
 /// Starts the cluster: the first member on the old folder, the others on new ones.
-fn begin(lab: &Lab, places: &[Place]) -> Vec<Option<Process>> {
-    let first = &places[0];
+fn begin(lab: &Lab, hosts: &[Host]) -> Vec<Option<Process>> {
+    let first = &hosts[0];
     std::fs::create_dir_all(&first.data).unwrap();
     tar(&["xzf", fixture().join("coordinator.tar.gz").to_str().unwrap()], &first.data);
     std::fs::rename(first.data.join("data.key"), lab.path("data.key")).unwrap();
@@ -114,7 +116,7 @@ fn begin(lab: &Lab, places: &[Place]) -> Vec<Option<Process>> {
         expected()["state_hash"],
         "it is the fixture's"
     );
-    let mut processes = vec![Some(lab.coordinator(first, &Entrance::Has))];
+    let mut processes = vec![Some(lab.coordinator(first, &JoinMode::Has))];
     lab.ready(first);
     // No node has the key that the fixture's open tasks need, so the worker would ask for it again
     // and again.
@@ -129,10 +131,9 @@ fn begin(lab: &Lab, places: &[Place]) -> Vec<Option<Process>> {
     poll_until("the loss of that key to be accepted", || {
         lab.operate(first, &["files", "--accept-loss"]).status.success().then_some(())
     });
-    processes.extend(
-        places[1..].iter().map(|place| Some(lab.coordinator(place, &Entrance::Joins(first)))),
-    );
-    is_whole(lab, places);
+    processes
+        .extend(hosts[1..].iter().map(|host| Some(lab.coordinator(host, &JoinMode::Joins(first)))));
+    is_whole(lab, hosts);
     processes
 }
 
@@ -140,31 +141,31 @@ fn begin(lab: &Lab, places: &[Place]) -> Vec<Option<Process>> {
 #[ignore = "needs port 7000"]
 fn a_cluster_that_0_1_0_began_is_restarted_one_by_one_and_no_submission_is_lost() {
     let lab = Lab::new();
-    let mut places = lab.places(3, "data");
+    let mut hosts = lab.hosts(3, "data");
     // The others contact the first member at the address in its files.
-    places[0].raft = RAFT_PORT;
+    hosts[0].raft = RAFT_PORT;
     poll_until("port 7000, which the fixture's member has, to be free", || {
         TcpListener::bind(("127.0.0.1", RAFT_PORT)).ok().map(drop)
     });
-    let mut processes = begin(&lab, &places);
-    let _worker = lab.worker(&places);
-    let load = Submitter::start(places.iter().map(Place::client).collect());
+    let mut processes = begin(&lab, &hosts);
+    let _worker = lab.worker(&hosts);
+    let load = Submitter::start(hosts.iter().map(Host::client).collect());
     load.goes_on();
     // Followers first, the leader last.
-    let leader = leading(&places);
-    let mut order: Vec<usize> = (0..places.len()).filter(|place| *place != leader).collect();
+    let leader = leading(&hosts);
+    let mut order: Vec<usize> = (0..hosts.len()).filter(|host| *host != leader).collect();
     order.push(leader);
-    for place in order {
-        let process = processes[place].take().unwrap();
-        let log = lab.path(&format!("{}-{}.log", places[place].name, places[place].http));
+    for host in order {
+        let process = processes[host].take().unwrap();
+        let log = lab.path(&format!("{}-{}.log", hosts[host].name, hosts[host].http));
         process.stop();
-        if place == leader {
+        if host == leader {
             let said = std::fs::read_to_string(log).unwrap();
             assert!(said.contains("handed the leadership over"), "it said:\n{said}");
         }
         load.goes_on();
-        processes[place] = Some(lab.coordinator(&places[place], &Entrance::Has));
-        is_whole(&lab, &places);
+        processes[host] = Some(lab.coordinator(&hosts[host], &JoinMode::Has));
+        is_whole(&lab, &hosts);
         load.goes_on();
     }
     let taken = load.stop();
@@ -177,26 +178,30 @@ fn a_cluster_that_0_1_0_began_is_restarted_one_by_one_and_no_submission_is_lost(
     assert!(longest < LONGEST);
     for one in &taken {
         let again = poll_until("an answer", || {
-            places.iter().find_map(|place| submit(&place.client(), one.number))
+            hosts.iter().find_map(|host| submit(&host.client(), one.number))
         });
         assert_eq!(again, one.task, "request {} was taken twice", one.number);
-        for place in &places {
-            let answer = place.client().get(&format!("/api/v1/tasks/{}", one.task)).unwrap();
-            assert_eq!(answer.status, 200, "request {} at {}: {answer:?}", one.number, place.name);
+        for host in &hosts {
+            let response = host.client().get(&format!("/api/v1/tasks/{}", one.task)).unwrap();
+            assert_eq!(
+                response.status, 200,
+                "request {} at {}: {response:?}",
+                one.number, host.name
+            );
         }
     }
     for one in taken.iter().rev().take(10) {
-        proved(&places[1].client(), &one.task);
+        proved(&hosts[1].client(), &one.task);
     }
     // Every member knows what 0.1.0 had stored.
     let expected = expected();
-    for place in &places {
-        let client = place.client();
+    for host in &hosts {
+        let client = host.client();
         let done = expected["completed"].as_str().unwrap();
-        assert_eq!(proved(&client, done)["proof"], expected["proof"], "{}", place.name);
+        assert_eq!(proved(&client, done)["proof"], expected["proof"], "{}", host.name);
         for (task, status) in expected["ended"].as_object().unwrap() {
-            let answer = client.get(&format!("/api/v1/tasks/{task}")).unwrap();
-            assert_eq!(answer.body["status"], *status, "{}: {answer:?}", place.name);
+            let response = client.get(&format!("/api/v1/tasks/{task}")).unwrap();
+            assert_eq!(response.body["status"], *status, "{}: {response:?}", host.name);
         }
     }
 }

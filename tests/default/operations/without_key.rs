@@ -1,6 +1,6 @@
 //! A backup is private, and is restored without its data key on request.
 
-use zkpnet_test_support::lab::{Entrance, Lab, field, proved, submit_until_taken};
+use zkpnet_test_support::lab::{JoinMode, Lab, field, proved, submit_until_taken};
 use zkpnet_test_support::system::{mode, set_mode};
 use zkpnet_test_support::{Bounded as _, poll_until, said_with, succeeded, zkpnet};
 
@@ -8,10 +8,12 @@ use zkpnet_test_support::{Bounded as _, poll_until, said_with, succeeded, zkpnet
 #[cfg_attr(windows, ignore = "needs Unix: modes")]
 fn a_backup_and_a_restored_folder_are_private_whatever_was_there() {
     let lab = Lab::new();
-    let (old, new) = (lab.place("one", "old"), lab.place("one", "new"));
-    let _node = lab.coordinator(&old, &Entrance::Founds(std::slice::from_ref(&old)));
+    let old = lab.host("one", "old");
+    let new = lab.host("one", "new");
+    let _node = lab.coordinator(&old, &JoinMode::Founds(std::slice::from_ref(&old)));
     submit_until_taken(&old.client(), 1);
-    let [file, part, streamed] = ["b.zkpbak", "b.zkpbak.part", "streamed"].map(|it| lab.path(it));
+    let [file, part, streamed] =
+        ["b.zkpbak", "b.zkpbak.part", "streamed"].map(|name| lab.path(name));
     for path in [&part, &streamed] {
         std::fs::write(path, "left over").unwrap();
         set_mode(path, 0o644);
@@ -25,7 +27,8 @@ fn a_backup_and_a_restored_folder_are_private_whatever_was_there() {
     std::fs::create_dir_all(new.raft_dir()).unwrap();
     set_mode(new.raft_dir(), 0o755);
     said_with(0, &lab.restore(&file, &new));
-    let modes = [file, streamed, new.raft_dir(), new.data.join("keys")].map(|it| mode(it) & 0o777);
+    let modes =
+        [file, streamed, new.raft_dir(), new.data.join("keys")].map(|path| mode(path) & 0o777);
     assert_eq!(modes, [0o600, 0o600, 0o700, 0o700]);
 }
 
@@ -33,13 +36,16 @@ fn a_backup_and_a_restored_folder_are_private_whatever_was_there() {
 #[ignore = "is slow"]
 fn a_restore_without_the_data_key_keeps_the_proofs_and_fails_the_open_tasks() {
     let lab = Lab::new();
-    let (old, new) = ([lab.place("one", "old")], [lab.place("one", "new")]);
-    let (node, worker) = (lab.coordinator(&old[0], &Entrance::Founds(&old)), lab.worker(&old));
+    let old = [lab.host("one", "old")];
+    let new = [lab.host("one", "new")];
+    let node = lab.coordinator(&old[0], &JoinMode::Founds(&old));
+    let worker = lab.worker(&old);
     let client = old[0].client();
     let finished = submit_until_taken(&client, 1);
     let proof = proved(&client, &finished)["proof"].clone();
     worker.stop();
-    let (open, file) = (submit_until_taken(&client, 2), lab.path("b.zkpbak"));
+    let open = submit_until_taken(&client, 2);
+    let file = lab.path("b.zkpbak");
     said_with(0, &lab.backup(&old[0], &file));
     node.kill();
     std::fs::remove_file(lab.path("data.key")).unwrap();
@@ -55,7 +61,7 @@ fn a_restore_without_the_data_key_keeps_the_proofs_and_fails_the_open_tasks() {
     assert!(said_with(0, &restored).contains("input_unreadable"));
     assert_eq!(field(&restored, "unreadable")["open_tasks"], 1);
 
-    let _nodes = (lab.coordinator(&new[0], &Entrance::Has), lab.worker(&new));
+    let _nodes = (lab.coordinator(&new[0], &JoinMode::Has), lab.worker(&new));
     let client = new[0].client();
     assert_eq!(proved(&client, &finished)["proof"], proof);
     let failed = poll_until("the open task to fail", || {

@@ -18,7 +18,7 @@ fn one_is_ahead(config: &mut RaftConfig) {
     if config.node == NodeId(2) {
         config.wall_clock = ten_days_ahead;
     }
-    config.clock_patience = Duration::from_millis(200);
+    config.clock_wait_limit = Duration::from_millis(200);
 }
 
 fn is_right(raft: &RaftService) -> bool {
@@ -66,7 +66,7 @@ async fn a_leader_whose_clock_is_days_ahead_does_not_take_the_ledger_with_it() {
 async fn a_ledger_that_is_in_the_future_comes_back() {
     let folder = tempfile::tempdir().unwrap();
     let config = RaftConfig {
-        clock_patience: Duration::from_millis(200),
+        clock_wait_limit: Duration::from_millis(200),
         proposal_time_limit: Duration::from_millis(500),
         ..config(NodeId(1), folder.path())
     };

@@ -2,7 +2,7 @@
 //! nodes that lag.
 
 use crate::raft::support::{
-    Cluster, PATIENCE, assert_input, has_task, poll_until, register, submit,
+    Cluster, WAIT_LIMIT, assert_input, has_task, poll_until, register, submit,
 };
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -263,7 +263,7 @@ async fn a_node_that_missed_what_the_log_has_dropped_gets_a_snapshot() {
 async fn a_node_that_is_asked_to_stand_for_election_takes_over() {
     let cluster = Cluster::start(3, unchanged).await;
     cluster.commit(register()).await;
-    let deadline = std::time::Instant::now() + PATIENCE;
+    let deadline = std::time::Instant::now() + WAIT_LIMIT;
     loop {
         let old = cluster.leader().await;
         cluster.assert_equal_ledgers().await;

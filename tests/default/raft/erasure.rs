@@ -33,7 +33,9 @@ fn has_any(folder: &Path, numbers: &[u64]) -> bool {
         let mut blocks = content.chunks(512).filter(|block| **block != [0; 512]);
         blocks.any(|block| {
             let mut starts = (1..block.len()).filter(|at| block[*at] == FIRST.to_le_bytes()[1]);
-            starts.any(|at| numbers.iter().any(|it| block[at - 1..].starts_with(&input(*it, 24))))
+            starts.any(|at| {
+                numbers.iter().any(|number| block[at - 1..].starts_with(&input(*number, 24)))
+            })
         })
     })
 }
@@ -46,7 +48,8 @@ async fn every_member_of_an_idle_cluster_erases_deleted_inputs_and_keeps_the_oth
     for number in FIRST..FIRST + 30 {
         cluster.commit(submit(number, bytes_of(number))).await;
     }
-    let (kept, deleted): (Vec<u64>, Vec<u64>) = (FIRST..FIRST + 30).partition(|it| it % 5 == 0);
+    let (kept, deleted): (Vec<u64>, Vec<u64>) =
+        (FIRST..FIRST + 30).partition(|number| number % 5 == 0);
     cluster.assert_equal_ledgers().await;
     assert!(cluster.ids().iter().all(|id| has_any(cluster.folder(*id), &deleted)));
     for number in &deleted {
@@ -72,7 +75,8 @@ async fn every_member_of_an_idle_cluster_erases_deleted_inputs_and_keeps_the_oth
 async fn a_restart_erases_deleted_and_refused_inputs_also_after_a_crash() {
     let folder = tempfile::tempdir().unwrap();
     let (raft, _events) = start_single(config(NodeId(1), folder.path())).await;
-    let (refused, deleted) = (FIRST + 1, FIRST + 2);
+    let refused = FIRST + 1;
+    let deleted = FIRST + 2;
     for command in [register(), submit(FIRST, 200), submit(deleted, 200), cancel(deleted)] {
         raft.propose(command).await.unwrap().reply.unwrap();
     }
@@ -96,8 +100,8 @@ async fn a_restart_erases_deleted_and_refused_inputs_also_after_a_crash() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_erasure_that_keeps_failing_is_reported_and_the_node_goes_on() {
     let cluster = Cluster::start(1, |config| config.erase_every = Duration::from_millis(300)).await;
-    let (raft, in_the_way) =
-        (cluster.node(NodeId(1)), cluster.folder(NodeId(1)).join("ledger.copy"));
+    let raft = cluster.node(NodeId(1));
+    let in_the_way = cluster.folder(NodeId(1)).join("ledger.copy");
     std::fs::create_dir(&in_the_way).unwrap();
     for command in [register(), submit(FIRST, 200), cancel(FIRST)] {
         cluster.commit(command).await;

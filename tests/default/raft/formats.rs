@@ -66,13 +66,21 @@ fn late_report(ledger: &Ledger) -> AttemptReport {
     let (task, AttemptRecord { attempt, worker, .. }) = ledger.records().find_map(first).unwrap();
     let steps =
         StepTimes { waiting_ms: 1, fetching_ms: 2, loading_ms: 3, witness_ms: 4, proof_ms: 5 };
-    let effort = Effort { cpu_us: 95, gpu_us: 96, steps };
-    AttemptReport { task, attempt, worker, end: Reported::Nothing, effort, at: ledger.now() }
+    let resource_usage = ResourceUsage { cpu_us: 95, gpu_us: 96, steps };
+    AttemptReport {
+        task,
+        attempt,
+        worker,
+        end: Reported::Nothing,
+        resource_usage,
+        at: ledger.now(),
+    }
 }
 
 /// The commands of the newest rules, and the records that they leave in a new layout.
 fn unreleased(mut ledger: Ledger) -> String {
-    let (before, mut text) = (frames(&ledger), String::new());
+    let before = frames(&ledger);
+    let mut text = String::new();
     for (name, command) in [
         ("raise rules to 10", Command::RaiseRules { to: RulesVersion(10) }),
         ("report with GPU time", Command::Report(Box::new(late_report(&ledger)))),

@@ -37,8 +37,10 @@ async fn the_files_of_a_stopped_node_tell_what_it_knew_and_stay_as_they_are() {
     let folder = cluster.folder(id).to_owned();
     let in_use = inspect(&folder).unwrap_err();
     assert!(matches!(in_use, StoreError::InUse { .. }), "{in_use}");
-    let (before, report) = (cluster.node(id).status(), cluster.node(id).report());
-    let (store, name) = (cluster.node(id).store_id(), cluster.node(id).cluster_id());
+    let before = cluster.node(id).status();
+    let report = cluster.node(id).report();
+    let store = cluster.node(id).store_id();
+    let name = cluster.node(id).cluster_id();
     cluster.stop_node(id).await;
 
     let files = content(&folder);
@@ -54,7 +56,7 @@ async fn the_files_of_a_stopped_node_tell_what_it_knew_and_stay_as_they_are() {
     assert_eq!((found.circuits, found.workers), (1, 0));
     assert_eq!(found.state_hash, report.state_hash.map(|(_, hash)| hash));
     assert_eq!(found.members.len(), 3);
-    assert!(found.members.iter().all(|member| member.standing == MemberRole::Voter));
+    assert!(found.members.iter().all(|member| member.role == MemberRole::Voter));
     let [snapshot] = &found.snapshots[..] else { panic!("{:?}", found.snapshots) };
     assert_eq!(snapshot.content.as_ref().map(|last| index(*last)), Ok(before.snapshot));
     // The node still starts on these files.

@@ -25,7 +25,8 @@ impl Waiting {
         let folder = tempfile::tempdir().unwrap();
         let transport = TcpTransport::bind(TcpOptions::new("127.0.0.1:0", NAME, data_key)).unwrap();
         let StoreIdentity { store, node, cluster } = StoreIdentity::prepare(folder.path()).unwrap();
-        let (name, address) = (NAME.to_owned(), transport.address().to_string());
+        let name = NAME.to_owned();
+        let address = transport.address().to_string();
         Self { folder, transport, identity: Identity { name, address, store, node, cluster } }
     }
 
@@ -34,7 +35,8 @@ impl Waiting {
     }
 
     fn wait(&self) -> JoinHandle<NodeAssignment> {
-        let (transport, identity) = (self.transport.clone(), self.identity.clone());
+        let transport = self.transport.clone();
+        let identity = self.identity.clone();
         tokio::spawn(async move { transport.wait_to_join(identity).await.unwrap() })
     }
 
@@ -56,8 +58,8 @@ async fn cluster_of_one() -> NetNode {
     node
 }
 
-fn standing(raft: &RaftService, id: NodeId) -> Option<MemberRole> {
-    raft.members().into_iter().find(|member| member.id == id).map(|member| member.standing)
+fn role(raft: &RaftService, id: NodeId) -> Option<MemberRole> {
+    raft.members().into_iter().find(|member| member.id == id).map(|member| member.role)
 }
 
 fn reason(refused: Result<NodeId, JoinError>) -> String {
@@ -69,7 +71,8 @@ fn reason(refused: Result<NodeId, JoinError>) -> String {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_process_that_waits_is_added_as_a_learner_and_gets_a_vote_when_that_is_asked_for() {
-    let (one, four) = (cluster_of_one().await, Waiting::new("the data key"));
+    let one = cluster_of_one().await;
+    let four = Waiting::new("the data key");
     let waits = four.wait();
     let id = one.raft.join_address(NAME, four.address(), MemberRole::Learner).await.unwrap();
     let node_assignment = waits.await.unwrap();
@@ -82,7 +85,7 @@ async fn a_process_that_waits_is_added_as_a_learner_and_gets_a_vote_when_that_is
     let raft = four.start(id).await;
     poll_until("it has what was committed before", || has_task(&raft, 7).then_some(())).await;
     poll_until("it knows that it is a member", || {
-        (standing(&raft, id) == Some(MemberRole::Learner)).then_some(())
+        (role(&raft, id) == Some(MemberRole::Learner)).then_some(())
     })
     .await;
     let elsewhere = raft.join_address("five", "127.0.0.1:1", MemberRole::Learner).await;
@@ -92,16 +95,17 @@ async fn a_process_that_waits_is_added_as_a_learner_and_gets_a_vote_when_that_is
     );
     // Repeating the request adds no member, but it can ask for a vote.
     assert_eq!(one.raft.join_address(NAME, four.address(), MemberRole::Learner).await, Ok(id));
-    assert_eq!(standing(&one.raft, id), Some(MemberRole::Learner), "nobody asked for a vote");
+    assert_eq!(role(&one.raft, id), Some(MemberRole::Learner), "nobody asked for a vote");
     assert_eq!(one.raft.join_address(NAME, four.address(), MemberRole::Voter).await, Ok(id));
-    poll_until("it has a vote", || (standing(&raft, id) == Some(MemberRole::Voter)).then_some(()))
+    poll_until("it has a vote", || (role(&raft, id) == Some(MemberRole::Voter)).then_some(()))
         .await;
     assert_eq!(one.raft.members().len(), 2);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn nobody_is_added_whom_the_operator_did_not_mean() {
-    let (one, four) = (cluster_of_one().await, Waiting::new("the data key"));
+    let one = cluster_of_one().await;
+    let four = Waiting::new("the data key");
     let _waits = four.wait();
     let other_name = one.raft.join_address("five", four.address(), MemberRole::Voter).await;
     assert!(
@@ -134,7 +138,8 @@ async fn nobody_is_added_whom_the_operator_did_not_mean() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_process_that_forgot_its_number_waits_again_and_is_told_the_same_one() {
-    let (one, four) = (cluster_of_one().await, Waiting::new("the data key"));
+    let one = cluster_of_one().await;
+    let four = Waiting::new("the data key");
     let waits = four.wait();
     let id = one.raft.join_address(NAME, four.address(), MemberRole::Learner).await.unwrap();
     // The process ends before it has stored its number.
@@ -160,11 +165,13 @@ async fn a_process_that_forgot_its_number_waits_again_and_is_told_the_same_one()
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_member_in_the_middle_of_its_handshake_is_told_why_though_the_waiting_ends() {
-    let (one, four) = (cluster_of_one().await, Waiting::new("the data key"));
+    let one = cluster_of_one().await;
+    let four = Waiting::new("the data key");
     let waits = four.wait();
     // The first ten bytes pass, and the rest of the handshake is held back.
     let line = Line::to(four.address(), 10).await;
-    let (mut held, address) = (line.held.clone(), line.address.clone());
+    let mut held = line.held.clone();
+    let address = line.address.clone();
     let member = NodeId(9);
     let (called, id) = tokio::join!(one.ask_at(member, &address), async {
         held.wait_for(|held| *held > 0).await.unwrap();

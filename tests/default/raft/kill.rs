@@ -86,7 +86,9 @@ const CHILD_ARGUMENTS: [&str; 5] =
 /// Reads the child's output until it ends, and kills it once `until` returns true. Returns the
 /// acknowledged numbers, the highest log index, and the last line.
 fn listen(mut child: Child, mut until: impl FnMut(usize) -> bool) -> (Vec<u64>, u64, String) {
-    let (mut numbers, mut index, mut last) = (Vec::new(), 0, String::new());
+    let mut numbers = Vec::new();
+    let mut index = 0;
+    let mut last = String::new();
     let mut is_killed = false;
     for line in BufReader::new(child.stdout.take().unwrap()).lines() {
         let line = line.unwrap();

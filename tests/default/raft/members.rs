@@ -1,6 +1,6 @@
 //! Members join, get votes, lose them, and are removed.
 
-use crate::raft::support::{Cluster, PATIENCE, config, has_task, poll_until, register, submit};
+use crate::raft::support::{Cluster, WAIT_LIMIT, config, has_task, poll_until, register, submit};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -43,10 +43,12 @@ impl Joiner {
 
     /// Asks a member for admission, as a process without a number does.
     async fn ask(&self, cluster: &Cluster, whom: NodeId, name: &str) -> JoinReply {
-        let asker = cluster.network.transport(NodeId(0));
+        let requester = cluster.network.transport(NodeId(0));
         let member = Member::new("", "");
-        let reply =
-            asker.call(whom, &member, self.request(name), Duration::from_secs(5)).await.unwrap();
+        let reply = requester
+            .call(whom, &member, self.request(name), Duration::from_secs(5))
+            .await
+            .unwrap();
         let PeerReply::Join(reply) = reply else { panic!("{reply:?}") };
         reply
     }
@@ -59,8 +61,8 @@ impl Joiner {
     }
 }
 
-fn standing(raft: &RaftService, id: NodeId) -> Option<MemberRole> {
-    raft.members().into_iter().find(|member| member.id == id).map(|member| member.standing)
+fn role(raft: &RaftService, id: NodeId) -> Option<MemberRole> {
+    raft.members().into_iter().find(|member| member.id == id).map(|member| member.role)
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -80,7 +82,7 @@ async fn a_process_that_asks_joins_catches_up_and_is_given_a_vote() {
         panic!("it did not join");
     };
     assert_eq!(Some(name), cluster.node(leader).cluster_id());
-    assert_eq!(standing(cluster.node(leader), id), Some(MemberRole::Learner));
+    assert_eq!(role(cluster.node(leader), id), Some(MemberRole::Learner));
     let again = joiner.ask(&cluster, leader, "four").await;
     assert_eq!(
         again,
@@ -90,13 +92,11 @@ async fn a_process_that_asks_joins_catches_up_and_is_given_a_vote() {
 
     let raft = joiner.start(&cluster, id).await;
     poll_until("it has a vote", || {
-        (standing(cluster.node(leader), id) == Some(MemberRole::Voter)).then_some(())
+        (role(cluster.node(leader), id) == Some(MemberRole::Voter)).then_some(())
     })
     .await;
-    poll_until("it knows so itself", || {
-        (standing(&raft, id) == Some(MemberRole::Voter)).then_some(())
-    })
-    .await;
+    poll_until("it knows so itself", || (role(&raft, id) == Some(MemberRole::Voter)).then_some(()))
+        .await;
     assert!((0..60).all(|number| has_task(&raft, number)));
     assert_eq!(raft.cluster_id(), Some(name));
     let members = cluster.node(leader).members();
@@ -129,7 +129,7 @@ async fn a_name_belongs_to_one_storage_and_a_number_never_returns() {
         let id = raft.join("four", format!("mem:{round}"), joiner.identity.store).await.unwrap();
         assert!(numbers.insert(id), "number {id} was given before");
         raft.remove(id).await.unwrap();
-        assert_eq!(standing(raft, id), None);
+        assert_eq!(role(raft, id), None);
     }
     let id = raft.join("four", "mem:4", joiner.identity.store).await.unwrap();
     let wiped = Joiner::new();
@@ -139,10 +139,10 @@ async fn a_name_belongs_to_one_storage_and_a_number_never_returns() {
     assert!(text.contains(&format!("remove member {id}")), "{text}");
     assert!(matches!(joiner.ask(&cluster, leader, "five").await, JoinReply::Refused(_)));
     for wrong in [String::new(), "n".repeat(10_000), "two\nlines".to_owned()] {
-        let answer = Joiner::new().ask(&cluster, leader, &wrong).await;
+        let response = Joiner::new().ask(&cluster, leader, &wrong).await;
         assert!(
-            matches!(&answer, JoinReply::Refused(text) if text.contains("printable")),
-            "{answer:?}"
+            matches!(&response, JoinReply::Refused(text) if text.contains("printable")),
+            "{response:?}"
         );
     }
     // A new address of the same member is recorded.
@@ -158,7 +158,7 @@ async fn a_learner_that_does_not_run_is_given_no_vote() {
     let raft = cluster.node(leader);
     let id = raft.join("four", "mem:4", Joiner::new().identity.store).await.unwrap();
     assert!(matches!(raft.promote(id).await, Err(AdminError::Unavailable(_))));
-    assert_eq!(standing(raft, id), Some(MemberRole::Learner));
+    assert_eq!(role(raft, id), Some(MemberRole::Learner));
     assert!(matches!(raft.promote(NodeId(77)).await, Err(AdminError::Refused(_))));
     let follower = cluster.node(cluster.others(leader)[0]);
     assert!(matches!(follower.promote(id).await, Err(AdminError::NotLeader { leader: Some(_) })));
@@ -178,7 +178,7 @@ async fn voters_are_demoted_and_removed_down_to_the_last_one() {
     let raft = cluster.node(second.id);
     poll_until("the next one leads", || (raft.status().role == Role::Leader).then_some(())).await;
     raft.remove(first).await.unwrap();
-    assert_eq!(standing(raft, first), None);
+    assert_eq!(role(raft, first), None);
     // The removed node does not know that it was removed, but its election disturbs no member.
     let term = raft.status().term;
     let third = cluster.others(first).into_iter().find(|id| *id != second.id).unwrap();
@@ -191,14 +191,14 @@ async fn voters_are_demoted_and_removed_down_to_the_last_one() {
     assert_eq!((raft.status().term, cluster.node(third).status().term), (term, term));
 
     raft.demote(third).await.unwrap();
-    assert_eq!(standing(raft, third), Some(MemberRole::Learner));
+    assert_eq!(role(raft, third), Some(MemberRole::Learner));
     raft.propose(submit(2, 10)).await.unwrap().reply.unwrap();
     poll_until("a learner follows", || has_task(cluster.node(third), 2).then_some(())).await;
     for refused in [raft.demote(second.id).await, raft.remove(second.id).await] {
         assert!(matches!(refused, Err(AdminError::Refused(_))), "{refused:?}");
     }
     raft.promote(third).await.unwrap();
-    assert_eq!(standing(raft, third), Some(MemberRole::Voter));
+    assert_eq!(role(raft, third), Some(MemberRole::Voter));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -256,7 +256,8 @@ async fn members_know_each_others_reports() {
     cluster.commit(register()).await;
     let leader = cluster.leader().await;
     for raft in cluster.running() {
-        let (name, version) = (format!("node-{}", raft.node()), "1.2.3".to_owned());
+        let name = format!("node-{}", raft.node());
+        let version = "1.2.3".to_owned();
         raft.set_about(NodeAbout { name, version, ..NodeAbout::default() });
     }
     let raft = Arc::new(cluster.node(cluster.others(leader)[0]).clone());
@@ -285,10 +286,8 @@ async fn with_a_learner() -> (Cluster, NodeId, NodeId, Joiner, RaftService) {
     let joiner = Joiner::new();
     let id = cluster.node(leader).join("four", "mem:4", joiner.identity.store).await.unwrap();
     let raft = joiner.start(&cluster, id).await;
-    poll_until("it has caught up", || {
-        (standing(&raft, id) == Some(MemberRole::Learner)).then_some(())
-    })
-    .await;
+    poll_until("it has caught up", || (role(&raft, id) == Some(MemberRole::Learner)).then_some(()))
+        .await;
     (cluster, leader, id, joiner, raft)
 }
 
@@ -298,7 +297,8 @@ async fn a_vote_that_no_majority_has_confirmed_is_not_told_of() {
     let (cluster, leader, id, _joiner, fourth) = with_a_learner().await;
     let raft = cluster.node(leader).clone();
     cluster.network.isolate(leader, cluster.others(leader));
-    let (log, promoting) = (raft.status().last_log, raft.clone());
+    let log = raft.status().last_log;
+    let promoting = raft.clone();
     let promoted = tokio::spawn(async move { promoting.promote(id).await });
     poll_until("the leader has a membership of its own", || {
         (raft.status().last_log > log).then_some(())
@@ -306,7 +306,7 @@ async fn a_vote_that_no_majority_has_confirmed_is_not_told_of() {
     .await;
     while !promoted.is_finished() {
         assert_eq!(
-            standing(&raft, id),
+            role(&raft, id),
             Some(MemberRole::Learner),
             "whoever stops the leader now stops the cluster"
         );
@@ -318,13 +318,12 @@ async fn a_vote_that_no_majority_has_confirmed_is_not_told_of() {
     assert!(again.is_err(), "the vote that was not given was taken for given");
 
     cluster.network.heal();
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + WAIT_LIMIT;
     while cluster.node(cluster.leader().await).promote(id).await.is_err() {
         assert!(Instant::now() < deadline, "it can be given no vote any more");
     }
-    let known = || {
-        cluster.running().chain([&fourth]).all(|raft| standing(raft, id) == Some(MemberRole::Voter))
-    };
+    let known =
+        || cluster.running().chain([&fourth]).all(|raft| role(raft, id) == Some(MemberRole::Voter));
     poll_until("all know of the vote", || known().then_some(())).await;
 }
 
@@ -353,7 +352,7 @@ async fn a_change_of_voters_whose_leader_goes_in_the_middle_is_ended_by_the_next
     // The fourth member may be the next leader.
     let rest =
         || cluster.others(leader).into_iter().map(|other| cluster.node(other)).chain([&fourth]);
-    let known = || rest().all(|raft| standing(raft, id) == Some(MemberRole::Voter));
+    let known = || rest().all(|raft| role(raft, id) == Some(MemberRole::Voter));
     poll_until("the vote is given", || known().then_some(())).await;
     let next =
         poll_until("one leads", || rest().find(|raft| raft.status().role == Role::Leader)).await;
@@ -370,13 +369,15 @@ async fn two_that_join_at_one_moment_are_given_two_numbers() {
     // When numbers were derived from metrics that lag, one pair in two hundred got the same number.
     for round in 0..600 {
         let join = |number: usize| {
-            let (raft, store) = (raft.clone(), joiners[number].identity.store);
+            let raft = raft.clone();
+            let store = joiners[number].identity.store;
             tokio::spawn(async move {
                 raft.join(format!("joiner-{number}"), "mem:x", store).await.unwrap()
             })
         };
         let (one, two) = tokio::join!(join(0), join(1));
-        let (one, two) = (one.unwrap(), two.unwrap());
+        let one = one.unwrap();
+        let two = two.unwrap();
         assert_ne!(one, two, "in round {round}");
         for id in [one, two] {
             raft.remove(id).await.unwrap();
@@ -390,7 +391,8 @@ async fn a_voter_that_was_away_votes_for_a_member_that_it_does_not_know_yet() {
         Cluster::start(3, |config| config.hand_over_time_limit = Duration::ZERO).await;
     cluster.commit(register()).await;
     let leader = cluster.leader().await;
-    let (away, retired) = (cluster.others(leader)[0], cluster.others(leader)[1]);
+    let away = cluster.others(leader)[0];
+    let retired = cluster.others(leader)[1];
     cluster.assert_equal_ledgers().await;
     cluster.stop_node(away).await;
     // Meanwhile a fourth node joins, and a founder is removed.
@@ -400,10 +402,10 @@ async fn a_voter_that_was_away_votes_for_a_member_that_it_does_not_know_yet() {
     let fourth = joiner.start(&cluster, id).await;
     let began = Instant::now();
     while let Err(error) = raft.promote(id).await {
-        assert!(began.elapsed() < PATIENCE, "{error}");
+        assert!(began.elapsed() < WAIT_LIMIT, "{error}");
     }
     while let Err(error) = raft.remove(retired).await {
-        assert!(began.elapsed() < PATIENCE, "{error}");
+        assert!(began.elapsed() < WAIT_LIMIT, "{error}");
     }
     poll_until("the fourth knows its fellow voters", || {
         let members = fourth.members();

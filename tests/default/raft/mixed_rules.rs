@@ -18,7 +18,8 @@ fn older_build_on_one(config: &mut RaftConfig) {
 async fn work(cluster: &Cluster, from: u64) {
     for number in from..from + 10 {
         cluster.commit(submit(number, 10)).await;
-        let (tenant, task) = (TenantId::DEFAULT, task_id(number));
+        let tenant = TenantId::DEFAULT;
+        let task = task_id(number);
         cluster.commit(Command::CancelTask { tenant, task, at: UnixMillis(from * 1_000) }).await;
     }
     cluster.commit(Command::AdvanceClock { at: UnixMillis(from * 30 * 86_400_000) }).await;

@@ -4,7 +4,7 @@
 use crate::raft::network::{assert_equal_ledgers, commit};
 use crate::raft::network_support::{NetNode, plain, repeat_until};
 use crate::raft::restarts::crash_copy;
-use crate::raft::support::{PATIENCE, config, has_task, poll_until, register, submit};
+use crate::raft::support::{WAIT_LIMIT, config, has_task, poll_until, register, submit};
 use std::time::{Duration, Instant};
 use tempfile::TempDir;
 use zkpnet_raft::{
@@ -48,14 +48,14 @@ async fn cluster(size: u64) -> Vec<NetNode> {
 }
 
 /// Stops all nodes, and starts each at the address that `place` makes of its own.
-async fn restart_all(nodes: Vec<NetNode>, place: fn(&str) -> String) -> Vec<NetNode> {
+async fn restart_all(nodes: Vec<NetNode>, position: fn(&str) -> String) -> Vec<NetNode> {
     let mut stopped = Vec::new();
     for node in nodes {
         stopped.push(node.stop().await);
     }
     let mut nodes = Vec::new();
     for (id, directory, address) in stopped {
-        nodes.push(start(id, directory, place(&address)).await);
+        nodes.push(start(id, directory, position(&address)).await);
     }
     nodes
 }
@@ -77,7 +77,7 @@ async fn ask_to_move(
     address: &str,
     is_forced: bool,
 ) -> Result<(), String> {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + WAIT_LIMIT;
     loop {
         let asked = &nodes[leading(nodes).unwrap_or(0)];
         match asked.raft.move_member(id, address, is_forced).await {
@@ -102,10 +102,10 @@ async fn refusal(nodes: &[NetNode], id: NodeId, address: &str) -> String {
 async fn assert_whole(nodes: &[NetNode], number: u64) {
     commit(nodes, submit(number, 100)).await;
     assert_equal_ledgers(nodes).await;
-    let places: Vec<_> = nodes.iter().map(|node| (node.id, node.address.clone())).collect();
+    let positions: Vec<_> = nodes.iter().map(|node| (node.id, node.address.clone())).collect();
     for node in nodes {
         let recorded = node.raft.members().into_iter().map(|member| (member.id, member.address));
-        assert_eq!(recorded.collect::<Vec<_>>(), places, "at node {}", node.id);
+        assert_eq!(recorded.collect::<Vec<_>>(), positions, "at node {}", node.id);
         assert!(has_task(&node.raft, number));
     }
 }
@@ -156,7 +156,8 @@ async fn the_old_process_is_refused_when_it_comes_back() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_older_state_is_not_moved_and_the_newest_one_still_is() {
     let mut nodes = cluster(3).await;
-    let (id, older) = (nodes[2].id, crash_copy(nodes[2].directory.path()));
+    let id = nodes[2].id;
+    let older = crash_copy(nodes[2].directory.path());
     assert_whole(&nodes, 1).await;
     let applied = nodes[2].raft.report().applied;
     poll_until("the others know how far it is", || {
@@ -249,7 +250,8 @@ async fn the_only_member_moves_and_so_do_its_learner_and_the_only_voter() {
     commit(&nodes, submit(1, 100)).await;
     record(&nodes, 0).await;
 
-    let (folder, address) = (tempfile::tempdir().unwrap(), new_address());
+    let folder = tempfile::tempdir().unwrap();
+    let address = new_address();
     let store = StoreIdentity::prepare(folder.path()).unwrap().store;
     let id = nodes[0].raft.join("learner", &address, store).await.unwrap();
     nodes.push(start(id, folder, address).await);
@@ -264,7 +266,7 @@ async fn the_only_member_moves_and_so_do_its_learner_and_the_only_voter() {
     );
     record(&nodes, 1).await;
     assert_whole(&nodes, 3).await;
-    assert_eq!(nodes[0].raft.members()[1].standing, MemberRole::Learner);
+    assert_eq!(nodes[0].raft.members()[1].role, MemberRole::Learner);
 
     relocate(&mut nodes, 0).await;
     record(&nodes, 0).await;
@@ -296,13 +298,14 @@ async fn members_whose_recorded_addresses_still_lead_to_them_do_not_wait() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_request_to_join_changes_no_address() {
     let nodes = cluster(1).await;
-    let (folder, address) = (tempfile::tempdir().unwrap(), new_address());
+    let folder = tempfile::tempdir().unwrap();
+    let address = new_address();
     let store = StoreIdentity::prepare(folder.path()).unwrap().store;
     nodes[0].raft.join("learner", &address, store).await.unwrap();
     // A copy from before the member had its number.
     let request = JoinRequest { name: "learner".to_owned(), address: new_address(), store };
     let copy = TcpTransport::bind(plain(&request.address)).unwrap();
-    let reply = copy.call_address(&nodes[0].address, PeerRequest::Join(request), PATIENCE).await;
+    let reply = copy.call_address(&nodes[0].address, PeerRequest::Join(request), WAIT_LIMIT).await;
     assert!(matches!(reply, Ok(PeerReply::Join(JoinReply::Refused(_)))), "{reply:?}");
     assert_eq!(nodes[0].raft.members()[1].address, address);
 }

@@ -1,6 +1,6 @@
 //! A follower that catches up over a slow network.
 
-use crate::raft::support::{PATIENCE, register, submit};
+use crate::raft::support::{WAIT_LIMIT, register, submit};
 use futures_util::future::BoxFuture;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -52,7 +52,7 @@ impl PeerTransport for Wire {
             *free_at
         };
         // A sent message arrives even if the sender no longer waits for the answer.
-        let call = self.below.call(to, member, request, PATIENCE);
+        let call = self.below.call(to, member, request, WAIT_LIMIT);
         let sent = tokio::spawn(async move {
             tokio::time::sleep_until(arrives.into()).await;
             call.await
@@ -80,7 +80,8 @@ impl PeerTransport for Wire {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "is slow"]
 async fn a_follower_behind_a_slow_network_catches_up_and_hears_its_leader_meanwhile() {
-    let (network, slow) = (InProcessNetwork::default(), Arc::new(AtomicU64::new(0)));
+    let network = InProcessNetwork::default();
+    let slow = Arc::new(AtomicU64::new(0));
     let folders: BTreeMap<NodeId, _> =
         (1..=3).map(|id| (NodeId(id), tempfile::tempdir().unwrap())).collect();
     let start = async |id: NodeId| {
@@ -106,13 +107,15 @@ async fn a_follower_behind_a_slow_network_catches_up_and_hears_its_leader_meanwh
     for number in 0..40 {
         leader.propose(submit(number, ENTRY_BYTES)).await.unwrap().reply.unwrap();
     }
-    let (target, term) = (leader.status().last_log, leader.status().term);
+    let target = leader.status().last_log;
+    let term = leader.status().term;
 
     slow.store(away.0, Ordering::SeqCst);
-    let (back, began) = (start(away).await, Instant::now());
+    let back = start(away).await;
+    let began = Instant::now();
     let mut longest_silence = Duration::ZERO;
     while back.status().applied < target {
-        assert!(began.elapsed() < PATIENCE, "it has {:?} of {target:?}", back.status().last_log);
+        assert!(began.elapsed() < WAIT_LIMIT, "it has {:?} of {target:?}", back.status().last_log);
         longest_silence = longest_silence.max(back.leader_heard_ago().unwrap_or_default());
         tokio::time::sleep(Duration::from_millis(5)).await;
     }

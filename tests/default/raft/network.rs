@@ -3,7 +3,7 @@
 
 use crate::raft::network_support::{Line, NetNode, lone, plain, start};
 use crate::raft::support::{
-    PATIENCE, assert_input, has_task, poll_until, records, register, submit,
+    WAIT_LIMIT, assert_input, has_task, poll_until, records, register, submit,
 };
 use openraft::raft::InstallSnapshotRequest;
 use openraft::{SnapshotMeta, StoredMembership, Vote};
@@ -34,7 +34,7 @@ pub(crate) async fn three(
 
 /// Proposes the command until a leader commits it.
 pub(crate) async fn commit(nodes: &[NetNode], command: Command) {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + WAIT_LIMIT;
     loop {
         for node in nodes.iter().filter(|node| node.raft.status().role == Role::Leader) {
             if let Ok(committed) = node.raft.propose(command.clone()).await {
@@ -126,7 +126,7 @@ async fn a_snapshot_in_many_pieces_is_installed_over_tcp() {
 }
 
 /// A chunk of a snapshot that is not the last one.
-fn piece(bytes: usize) -> PeerRequest {
+fn chunk(bytes: usize) -> PeerRequest {
     PeerRequest::InstallSnapshot(InstallSnapshotRequest {
         vote: Vote::new_committed(1, NodeId(1)),
         meta: SnapshotMeta {
@@ -142,10 +142,11 @@ fn piece(bytes: usize) -> PeerRequest {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn what_is_urgent_does_not_wait_behind_a_slow_snapshot() {
-    let (one, two) = (lone(1, plain("127.0.0.1:0")).await, lone(2, plain("127.0.0.1:0")).await);
+    let one = lone(1, plain("127.0.0.1:0")).await;
+    let two = lone(2, plain("127.0.0.1:0")).await;
     let mut line = Line::to(two.address.clone(), 64 << 10).await;
     let member = Member::new("two", line.address.clone());
-    let snapshot = one.transport.call(two.id, &member, piece(1 << 20), PATIENCE);
+    let snapshot = one.transport.call(two.id, &member, chunk(1 << 20), WAIT_LIMIT);
     let snapshot = tokio::spawn(snapshot);
     line.held.wait_for(|held| *held == 1).await.unwrap();
     for _ in 0..10 {
@@ -154,14 +155,15 @@ async fn what_is_urgent_does_not_wait_behind_a_slow_snapshot() {
     }
     assert!(!snapshot.is_finished(), "it was not slow");
     line.release();
-    let answer = snapshot.await.unwrap();
-    assert!(matches!(answer, Ok(PeerReply::InstallSnapshot(_))), "{answer:?}");
+    let response = snapshot.await.unwrap();
+    assert!(matches!(response, Ok(PeerReply::InstallSnapshot(_))), "{response:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[cfg_attr(windows, ignore = "needs Unix: connections that are refused at once")]
 async fn a_peer_that_is_down_is_told_at_once_and_found_when_it_is_back() {
-    let (one, two) = (lone(1, plain("127.0.0.1:0")).await, lone(2, plain("127.0.0.1:0")).await);
+    let one = lone(1, plain("127.0.0.1:0")).await;
+    let two = lone(2, plain("127.0.0.1:0")).await;
     one.ask(&two).await.unwrap();
     let (id, directory, address) = two.stop().await;
     let begun = Instant::now();
@@ -176,11 +178,11 @@ async fn a_peer_that_is_down_is_told_at_once_and_found_when_it_is_back() {
             "{asked:?}"
         );
     }
-    assert!(begun.elapsed() < PATIENCE / 4, "{:?}", begun.elapsed());
+    assert!(begun.elapsed() < WAIT_LIMIT / 4, "{:?}", begun.elapsed());
     let two = start(id, directory, plain(&address), unchanged).await;
     let back = Instant::now();
     while one.ask(&two).await.is_err() {
-        assert!(back.elapsed() < PATIENCE, "the peer was not found again");
+        assert!(back.elapsed() < WAIT_LIMIT, "the peer was not found again");
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
 }
@@ -203,7 +205,8 @@ async fn a_peer_that_accepts_and_says_nothing_costs_no_more_than_the_time_limit(
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "is slow"]
 async fn a_connection_that_dies_without_a_word_is_replaced() {
-    let (one, two) = (lone(1, plain("127.0.0.1:0")).await, lone(2, plain("127.0.0.1:0")).await);
+    let one = lone(1, plain("127.0.0.1:0")).await;
+    let two = lone(2, plain("127.0.0.1:0")).await;
     // Each connection loses everything after the first kilobytes, like a link that was cut
     // somewhere on the way.
     let line = Line::to(two.address.clone(), 4 << 10).await;
@@ -215,14 +218,14 @@ async fn a_connection_that_dies_without_a_word_is_replaced() {
     };
     let begun = Instant::now();
     while *line.held.borrow() == 0 {
-        assert!(begun.elapsed() < PATIENCE, "the line was never cut");
+        assert!(begun.elapsed() < WAIT_LIMIT, "the line was never cut");
         let _ = ask().await;
     }
     let lost = ask().await;
     assert!(matches!(lost, Err(TransportError::TimedOut { .. })), "{lost:?}");
     let begun = Instant::now();
     while let Err(error) = ask().await {
-        assert!(begun.elapsed() < PATIENCE, "the dead connection is used still: {error}");
+        assert!(begun.elapsed() < WAIT_LIMIT, "the dead connection is used still: {error}");
     }
 }
 
@@ -231,15 +234,16 @@ async fn throw_at(address: &str, bytes: &[u8]) {
     let mut stream = TcpStream::connect(address).await.unwrap();
     // The node may close the connection before everything is written.
     let _ = stream.write_all(bytes).await;
-    let mut answer = Vec::new();
-    let closed = tokio::time::timeout(PATIENCE, stream.read_to_end(&mut answer)).await;
+    let mut response = Vec::new();
+    let closed = tokio::time::timeout(WAIT_LIMIT, stream.read_to_end(&mut response)).await;
     assert!(closed.is_ok(), "the connection stays open");
-    assert!(answer.len() < 1024, "{} bytes were answered", answer.len());
+    assert!(response.len() < 1024, "{} bytes were answered", response.len());
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn garbage_closes_its_connection_and_harms_nothing_else() {
-    let (one, two) = (lone(1, plain("127.0.0.1:0")).await, lone(2, plain("127.0.0.1:0")).await);
+    let one = lone(1, plain("127.0.0.1:0")).await;
+    let two = lone(2, plain("127.0.0.1:0")).await;
     one.ask(&two).await.unwrap();
     let preamble = b"zkpraft\n\x01\x00";
     let overlong = [preamble.as_slice(), &u32::MAX.to_le_bytes(), &[0; 100]].concat();
@@ -253,26 +257,28 @@ async fn garbage_closes_its_connection_and_harms_nothing_else() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_message_beyond_the_limit_closes_the_connection_and_the_next_one_is_answered() {
     let small = TcpOptions { frame_bytes_max: 64 << 10, ..plain("127.0.0.1:0") };
-    let (one, two) = (lone(1, plain("127.0.0.1:0")).await, lone(2, small).await);
-    let too_long = one.transport.call(two.id, &two.member(), piece(200_000), PATIENCE).await;
+    let one = lone(1, plain("127.0.0.1:0")).await;
+    let two = lone(2, small).await;
+    let too_long = one.transport.call(two.id, &two.member(), chunk(200_000), WAIT_LIMIT).await;
     assert!(matches!(too_long, Err(TransportError::Failed { .. })), "{too_long:?}");
-    let fitting = one.transport.call(two.id, &two.member(), piece(20_000), PATIENCE).await;
+    let fitting = one.transport.call(two.id, &two.member(), chunk(20_000), WAIT_LIMIT).await;
     assert!(matches!(fitting, Ok(PeerReply::InstallSnapshot(_))), "{fitting:?}");
     // A node also sends nothing that it would not accept.
-    let never_sent = two.transport.call(one.id, &one.member(), piece(200_000), PATIENCE).await;
+    let never_sent = two.transport.call(one.id, &one.member(), chunk(200_000), WAIT_LIMIT).await;
     assert!(matches!(never_sent, Err(TransportError::Failed { .. })), "{never_sent:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn strangers_who_hold_their_connections_do_not_keep_members_out_for_long() {
-    let (one, two) = (lone(1, plain("127.0.0.1:0")).await, lone(2, plain("127.0.0.1:0")).await);
+    let one = lone(1, plain("127.0.0.1:0")).await;
+    let two = lone(2, plain("127.0.0.1:0")).await;
     let mut strangers = Vec::new();
     for _ in 0..100 {
         strangers.push(TcpStream::connect(&two.address).await.unwrap());
     }
     let begun = Instant::now();
     while one.ask(&two).await.is_err() {
-        assert!(begun.elapsed() < PATIENCE, "the member was kept out");
+        assert!(begun.elapsed() < WAIT_LIMIT, "the member was kept out");
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
 }
@@ -294,7 +300,7 @@ async fn a_node_that_was_stopped_has_let_go_of_port_and_files() {
     let transport = node.transport.clone();
     let (id, directory, address) = node.stop().await;
     let asked =
-        transport.call(NodeId(2), &Member::new("", "127.0.0.1:1"), piece(1), PATIENCE).await;
+        transport.call(NodeId(2), &Member::new("", "127.0.0.1:1"), chunk(1), WAIT_LIMIT).await;
     assert!(matches!(asked, Err(TransportError::Unreachable { .. })), "{asked:?}");
     // The old handle still exists, and blocks nothing.
     let again = start(id, directory, plain(&address), unchanged).await;
@@ -304,15 +310,16 @@ async fn a_node_that_was_stopped_has_let_go_of_port_and_files() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn strangers_that_say_nothing_do_not_keep_a_member_out() {
-    let (one, two) = (lone(1, plain("127.0.0.1:0")).await, lone(2, plain("127.0.0.1:0")).await);
+    let one = lone(1, plain("127.0.0.1:0")).await;
+    let two = lone(2, plain("127.0.0.1:0")).await;
     // More connections than there are slots for handshakes. Each may keep its slot for five
     // seconds.
     let mut strangers = Vec::new();
     for _ in 0..100 {
         strangers.push(TcpStream::connect(&two.address).await.unwrap());
     }
-    let answer = one.ask(&two).await;
-    assert!(matches!(answer, Ok(PeerReply::Vote(_))), "{answer:?}");
+    let response = one.ask(&two).await;
+    assert!(matches!(response, Ok(PeerReply::Vote(_))), "{response:?}");
     // The newest connection is still open: the member got the slot of the oldest one.
     let newest = strangers.pop().unwrap();
     assert_eq!(newest.try_read(&mut [0]).unwrap_err().kind(), std::io::ErrorKind::WouldBlock);

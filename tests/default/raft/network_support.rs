@@ -1,7 +1,7 @@
 //! Nodes that use real sockets on the loopback interface, and a proxy between two of them that can
 //! hold data back.
 
-use crate::raft::support::{PATIENCE, config, poll_until};
+use crate::raft::support::{WAIT_LIMIT, config, poll_until};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -96,7 +96,9 @@ impl NetNode {
         address: &str,
     ) -> Result<PeerReply, TransportError> {
         let vote = openraft::raft::VoteRequest::new(openraft::Vote::new(0, self.id), None);
-        self.transport.call(to, &Member::new("", address), PeerRequest::Vote(vote), PATIENCE).await
+        self.transport
+            .call(to, &Member::new("", address), PeerRequest::Vote(vote), WAIT_LIMIT)
+            .await
     }
 
     pub(crate) async fn stop(self) -> (NodeId, TempDir, String) {
@@ -109,12 +111,12 @@ impl NetNode {
 #[allow(clippy::result_large_err)] // It returns once for each connection.
 pub(crate) async fn probe(options: TcpOptions, address: &str) -> Result<PeerReply, AddressError> {
     let transport = TcpTransport::bind(options).unwrap();
-    transport.call_address(address, PeerRequest::Probe(Box::default()), PATIENCE).await
+    transport.call_address(address, PeerRequest::Probe(Box::default()), WAIT_LIMIT).await
 }
 
 /// Whether a probe reached the node's endpoint, whatever the result.
-pub(crate) fn was_let_in(answer: &Result<PeerReply, AddressError>) -> bool {
-    matches!(answer, Ok(_) | Err(AddressError::OutcomeUnknown { .. }))
+pub(crate) fn was_let_in(response: &Result<PeerReply, AddressError>) -> bool {
+    matches!(response, Ok(_) | Err(AddressError::OutcomeUnknown { .. }))
 }
 
 /// A proxy to `target`. It holds a connection back once that has sent more than `bytes_max`, until
@@ -135,12 +137,14 @@ impl Line {
         tokio::spawn(async move {
             while let Ok((near, _)) = listener.accept().await {
                 let far = TcpStream::connect(&target).await.unwrap();
-                let ((mut near_in, mut near_out), (mut far_in, mut far_out)) =
-                    (near.into_split(), far.into_split());
+                let (mut near_in, mut near_out) = near.into_split();
+                let (mut far_in, mut far_out) = far.into_split();
                 tokio::spawn(async move { tokio::io::copy(&mut far_in, &mut near_out).await });
-                let (holds, mut released) = (holds.clone(), released.clone());
+                let holds = holds.clone();
+                let mut released = released.clone();
                 tokio::spawn(async move {
-                    let (mut passed, mut buffer) = (0, vec![0; 16 << 10]);
+                    let mut passed = 0;
+                    let mut buffer = vec![0; 16 << 10];
                     while let Ok(count @ 1..) = near_in.read(&mut buffer).await {
                         if passed <= bytes_max && passed + count > bytes_max {
                             holds.send_modify(|held| *held += 1);
@@ -167,15 +171,15 @@ pub(crate) async fn repeat_until<T: std::fmt::Debug>(
     mut ask: impl AsyncFnMut() -> T,
     is_wanted: impl Fn(&T) -> bool,
 ) -> T {
-    let deadline = std::time::Instant::now() + PATIENCE;
+    let deadline = std::time::Instant::now() + WAIT_LIMIT;
     loop {
-        let answer = ask().await;
-        if is_wanted(&answer) {
-            return answer;
+        let response = ask().await;
+        if is_wanted(&response) {
+            return response;
         }
         assert!(
             std::time::Instant::now() < deadline,
-            "waited {PATIENCE:?} in vain: {what}; last {answer:?}"
+            "waited {WAIT_LIMIT:?} in vain: {what}; last {response:?}"
         );
         tokio::time::sleep(Duration::from_millis(20)).await;
     }

@@ -44,8 +44,8 @@ async fn only_a_coordinators_certificate_of_the_same_authority_is_let_in() {
     let authority = DevelopmentCertificates::new().unwrap();
     let coordinator = certificate(folder.path(), &authority, CertRole::Coordinator);
     let node = lone(1, with_tls(ANY, &coordinator)).await;
-    let answer = probe(with_tls(ANY, &coordinator), &node.address).await;
-    assert!(was_let_in(&answer), "{answer:?}");
+    let response = probe(with_tls(ANY, &coordinator), &node.address).await;
+    assert!(was_let_in(&response), "{response:?}");
     for role in [CertRole::Worker, CertRole::Gateway, CertRole::Admin] {
         let files = certificate(folder.path(), &authority, role);
         let error = probe(with_tls(ANY, &files), &node.address).await.unwrap_err();
@@ -85,8 +85,8 @@ async fn a_certificate_for_another_host_is_not_taken_for_the_peers() {
 #[tokio::test(flavor = "multi_thread")]
 async fn another_token_or_none_is_refused() {
     let node = lone(1, with_token(ANY, TOKEN)).await;
-    let answer = probe(with_token(ANY, TOKEN), &node.address).await;
-    assert!(was_let_in(&answer), "{answer:?}");
+    let response = probe(with_token(ANY, TOKEN), &node.address).await;
+    assert!(was_let_in(&response), "{response:?}");
     for options in [with_token(ANY, "another-good-token"), plain(ANY)] {
         let error = probe(options, &node.address).await.unwrap_err();
         assert!(is_refused_for(|refusal| *refusal == Refusal::Token)(&error), "{error:?}");
@@ -103,8 +103,9 @@ async fn another_token_or_none_is_refused() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_of_another_cluster_is_refused_and_learns_why() {
-    let (one, two, asking) =
-        (lone(1, plain(ANY)).await, lone(2, plain(ANY)).await, lone(3, plain(ANY)).await);
+    let one = lone(1, plain(ANY)).await;
+    let two = lone(2, plain(ANY)).await;
+    let asking = lone(3, plain(ANY)).await;
     for node in [&one, &two, &asking] {
         node.found().await;
     }
@@ -124,7 +125,8 @@ async fn a_node_of_another_cluster_is_refused_and_learns_why() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_wrong_address_another_data_key_and_a_number_twice_are_refused() {
-    let (one, two) = (lone(1, plain(ANY)).await, lone(2, plain(ANY)).await);
+    let one = lone(1, plain(ANY)).await;
+    let two = lone(2, plain(ANY)).await;
     let refused =
         async |from: &NetNode, to: u64, address: &str| match from.ask_at(NodeId(to), address).await
         {
@@ -154,7 +156,7 @@ async fn a_member_that_comes_back_with_a_wiped_disk_is_refused_and_told_what_to_
     let wiped = start(id, tempfile::tempdir().unwrap(), plain(&address), unchanged).await;
     let mut refusals = wiped.transport.refusals();
     let refused =
-        tokio::time::timeout(crate::raft::support::PATIENCE, refusals.wait_for(Option::is_some));
+        tokio::time::timeout(crate::raft::support::WAIT_LIMIT, refusals.wait_for(Option::is_some));
     let refused = refused.await.unwrap().unwrap().clone().unwrap();
     let Refusal::Store { node, recorded, found, .. } = &refused.refusal else {
         panic!("{refused:?}")
@@ -175,7 +177,8 @@ async fn certificates_that_are_replaced_are_used_by_new_connections() {
     let running = lone(2, with_tls(ANY, &files)).await;
     running.ask(&node).await.unwrap();
 
-    let (old_folder, new_folder) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let old_folder = tempfile::tempdir().unwrap();
+    let new_folder = tempfile::tempdir().unwrap();
     let new = DevelopmentCertificates::new().unwrap();
     let with_old = certificate(old_folder.path(), &old, CertRole::Coordinator);
     let with_new = certificate(new_folder.path(), &new, CertRole::Coordinator);

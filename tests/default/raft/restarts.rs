@@ -95,7 +95,8 @@ struct Three {
 impl Three {
     async fn start() -> Self {
         let folders = (1..=3).map(|id| (NodeId(id), tempfile::tempdir().unwrap())).collect();
-        let (network, starved) = (InProcessNetwork::default(), Arc::default());
+        let network = InProcessNetwork::default();
+        let starved = Arc::default();
         let mut three = Self { network, starved, folders, nodes: BTreeMap::new() };
         three.run_all().await;
         let members =

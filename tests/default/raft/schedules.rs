@@ -2,7 +2,7 @@
 //! peers vote, lead and lag as the schedule requires.
 
 use crate::raft::late_grants::{Grants, LateGrants};
-use crate::raft::support::{Cluster, PATIENCE, config, has_task, poll_until, register, submit};
+use crate::raft::support::{Cluster, WAIT_LIMIT, config, has_task, poll_until, register, submit};
 use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, InstallSnapshotRequest, VoteRequest, VoteResponse,
 };
@@ -66,7 +66,7 @@ impl Scripted {
     /// As the leader of `term`, makes a follower stand for election. Repeats the request until the
     /// follower knows its leader.
     async fn has_take_over(&self, to: NodeId, term: u64) {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + WAIT_LIMIT;
         loop {
             let reply = self.say(to, PeerRequest::TakeOver { term: Term(term) }).await;
             let PeerReply::TakeOver(taken) = reply else { panic!("{reply:?}") };
@@ -145,7 +145,8 @@ async fn pass_a_lease() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_vote_is_never_taken_back_across_restarts() {
     let mut real = Real::start(&InProcessNetwork::default(), NodeId(3)).await;
-    let (one, two) = (real.scripted(1), real.scripted(2));
+    let one = real.scripted(1);
+    let two = real.scripted(2);
     let last = Some(one.log_id(1, 100));
     assert!(two.ask_for_a_vote(real.id, 5, last).await.vote_granted);
     assert!(!one.ask_for_a_vote(real.id, 5, last).await.vote_granted, "the vote was taken back");
@@ -158,7 +159,8 @@ async fn a_vote_is_never_taken_back_across_restarts() {
 #[tokio::test(flavor = "multi_thread")]
 async fn acknowledged_entries_are_there_after_a_restart_and_outvote_a_shorter_log() {
     let mut real = Real::start(&InProcessNetwork::default(), NodeId(3)).await;
-    let (one, two) = (real.scripted(1), real.scripted(2));
+    let one = real.scripted(1);
+    let two = real.scripted(2);
     let entries = vec![one.founding(3), one.task(1, 1, 0), one.task(1, 2, 77)];
     let reply = one.append(real.id, 1, None, entries, Some(one.log_id(1, 2))).await;
     assert!(matches!(reply, AppendEntriesResponse::Success), "{reply:?}");
@@ -178,8 +180,9 @@ async fn acknowledged_entries_are_there_after_a_restart_and_outvote_a_shorter_lo
 /// vote.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_vote_that_was_granted_in_an_earlier_term_elects_nobody_in_a_later_one() {
-    let (network, grants, folder) =
-        (InProcessNetwork::default(), Grants::default(), tempfile::tempdir().unwrap());
+    let network = InProcessNetwork::default();
+    let grants = Grants::default();
+    let folder = tempfile::tempdir().unwrap();
     let id = NodeId(3);
     // A request for a vote expires after the shortest election timeout. This one must outlast the
     // schedule.
@@ -191,7 +194,8 @@ async fn a_vote_that_was_granted_in_an_earlier_term_elects_nobody_in_a_later_one
     let transport = LateGrants::new(network.transport(id), grants.clone());
     let raft = RaftService::start(config, Arc::new(transport)).await.unwrap().0;
     let scripted = |id| Scripted { network: network.clone(), id: NodeId(id) };
-    let (one, two) = (scripted(1), scripted(2));
+    let one = scripted(1);
+    let two = scripted(2);
     one.append(id, 1, None, vec![one.founding(3), one.task(1, 1, 0)], Some(one.log_id(1, 1))).await;
     one.has_take_over(id, 1).await;
     poll_until("both are asked in term 2", || (grants.asked(2) == 2).then_some(())).await;
@@ -199,33 +203,28 @@ async fn a_vote_that_was_granted_in_an_earlier_term_elects_nobody_in_a_later_one
     two.has_take_over(id, 3).await;
     poll_until("both are asked in term 4", || (grants.asked(4) == 2).then_some(())).await;
 
-    let standing = || (raft.status().role, raft.status().term);
-    poll_until("it says that it stands", || {
-        (standing() == (Role::Candidate, Term(4))).then_some(())
-    })
-    .await;
+    let role = || (raft.status().role, raft.status().term);
+    poll_until("it says that it stands", || (role() == (Role::Candidate, Term(4))).then_some(()))
+        .await;
     grants.release(2);
     poll_until("the grants of term 2 arrive", || (grants.arrived(2) == 2).then_some(())).await;
     let began = Instant::now();
     poll_until("there was time to count them", || {
-        assert_eq!(
-            standing(),
-            (Role::Candidate, Term(4)),
-            "a grant of term 2 was counted in term 4"
-        );
+        assert_eq!(role(), (Role::Candidate, Term(4)), "a grant of term 2 was counted in term 4");
         (began.elapsed() > Duration::from_millis(500)).then_some(())
     })
     .await;
     // A grant for the right term, from the same members over the same transport, does elect it.
     grants.release(4);
-    poll_until("it leads", || (standing() == (Role::Leader, Term(4))).then_some(())).await;
+    poll_until("it leads", || (role() == (Role::Leader, Term(4))).then_some(())).await;
     raft.propose(submit(1, 10)).await.unwrap().reply.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_delayed_message_of_a_deposed_leader_changes_nothing() {
     let real = Real::start(&InProcessNetwork::default(), NodeId(3)).await;
-    let (old, new) = (real.scripted(1), real.scripted(2));
+    let old = real.scripted(1);
+    let new = real.scripted(2);
     let first = vec![old.founding(3), old.task(1, 1, 0), old.task(1, 2, 201)];
     old.append(real.id, 1, None, first, Some(old.log_id(1, 1))).await;
     // The leader of term 2 replaces the uncommitted entry, and commits its own.
@@ -261,7 +260,8 @@ async fn a_delayed_message_of_a_deposed_leader_changes_nothing() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_snapshot_of_an_older_term_is_refused_and_the_term_stays() {
     let real = Real::start(&InProcessNetwork::default(), NodeId(3)).await;
-    let (old, new) = (real.scripted(1), real.scripted(2));
+    let old = real.scripted(1);
+    let new = real.scripted(2);
     new.append(real.id, 7, None, vec![new.founding(3)], None).await;
     let meta = SnapshotMeta {
         last_log_id: Some(old.log_id(1, 9)),
@@ -286,7 +286,8 @@ async fn a_snapshot_of_an_older_term_is_refused_and_the_term_stays() {
 #[tokio::test(flavor = "multi_thread")]
 async fn what_conflicts_after_a_compaction_is_replaced_where_it_stands() {
     let real = Real::start(&InProcessNetwork::default(), NodeId(3)).await;
-    let (old, new) = (real.scripted(1), real.scripted(2));
+    let old = real.scripted(1);
+    let new = real.scripted(2);
     let mut entries = vec![old.founding(3), old.task(1, 1, 0)];
     entries.extend((2..=8).map(|index| old.task(1, index, 200 + index)));
     old.append(real.id, 1, None, entries, Some(old.log_id(1, 5))).await;
@@ -323,7 +324,8 @@ async fn half_of_four_voters_elect_nobody_and_commit_nothing() {
     let leader = cluster.leader().await;
     let others = cluster.others(leader);
     let term = cluster.node(leader).status().term;
-    let (mine, theirs) = ([leader, others[0]], [others[1], others[2]]);
+    let mine = [leader, others[0]];
+    let theirs = [others[1], others[2]];
     for a in mine {
         theirs.iter().for_each(|&b| cluster.network.cut(a, b));
     }
@@ -353,8 +355,8 @@ async fn half_of_four_voters_elect_nobody_and_commit_nothing() {
 #[tokio::test(flavor = "multi_thread")]
 async fn of_a_longer_log_and_a_newer_one_the_newer_is_elected() {
     let network = InProcessNetwork::default();
-    let (longer, newer) =
-        (Real::start(&network, NodeId(2)).await, Real::start(&network, NodeId(3)).await);
+    let longer = Real::start(&network, NodeId(2)).await;
+    let newer = Real::start(&network, NodeId(3)).await;
     let dead = Scripted { network: network.clone(), id: NodeId(1) };
     let common =
         || vec![dead.founding(3), dead.task(1, 1, 0), dead.task(1, 2, 2), dead.task(1, 3, 3)];

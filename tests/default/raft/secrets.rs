@@ -2,7 +2,7 @@
 
 use crate::raft::network::{commit, three, unchanged};
 use crate::raft::network_support::{certificate, plain, with_tls, with_token};
-use crate::raft::support::{PATIENCE, poll_until, register};
+use crate::raft::support::{WAIT_LIMIT, poll_until, register};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use zkpnet_base::tls::{CertRole, DevelopmentCertificates};
@@ -51,7 +51,8 @@ async fn only_the_successor_gets_them_and_a_leader_stays_until_it_has() {
 
     let follower = &nodes[(leader + 2) % 3];
     let request = PeerRequest::Secret { term: raft.status().term, part: Secret(vec![3]) };
-    let reply = follower.transport.call(successor.id, &successor.member(), request, PATIENCE).await;
+    let reply =
+        follower.transport.call(successor.id, &successor.member(), request, WAIT_LIMIT).await;
     assert!(matches!(reply, Ok(PeerReply::TakeOver(Err(_)))), "{reply:?}");
 
     holders[next].refuses.store(true, Ordering::SeqCst);
@@ -61,8 +62,8 @@ async fn only_the_successor_gets_them_and_a_leader_stays_until_it_has() {
 
     holders[next].refuses.store(false, Ordering::SeqCst);
     assert_eq!(raft.transfer_leadership(Some(successor.id)).await.unwrap(), successor.id);
-    for (place, holder) in holders.iter().enumerate() {
-        let expected = if place == next { vec![vec![1], vec![2]] } else { Vec::new() };
+    for (position, holder) in holders.iter().enumerate() {
+        let expected = if position == next { vec![vec![1], vec![2]] } else { Vec::new() };
         assert_eq!(*holder.taken.lock().unwrap(), expected);
     }
     for node in nodes {
@@ -87,7 +88,7 @@ async fn they_leave_the_machine_only_under_tls() {
         let transport = TcpTransport::bind(options).unwrap();
         let request = PeerRequest::Secret { term: Term(1), part: Secret(vec![171]) };
         assert!(!format!("{request:?}").contains("171"));
-        let sent = transport.call(NodeId(2), &Member::new("", address), request, PATIENCE).await;
+        let sent = transport.call(NodeId(2), &Member::new("", address), request, WAIT_LIMIT).await;
         assert_eq!(
             matches!(sent, Err(TransportError::NotPrivate { .. })),
             !is_private,

@@ -83,7 +83,8 @@ async fn everything_is_there_after_a_restart_in_the_same_process() {
     for number in 0..20 {
         raft.propose(submit(number, 50)).await.unwrap();
     }
-    let (before, names) = (records(&raft), (raft.store_id(), raft.cluster_id()));
+    let before = records(&raft);
+    let names = (raft.store_id(), raft.cluster_id());
     let twice = RaftService::start(
         config(ONE, directory.path()),
         InProcessNetwork::default().transport(ONE),
@@ -109,7 +110,7 @@ async fn dropping_the_last_handle_releases_the_files() {
     drop(raft);
     while status.changed().await.is_ok() {}
     let mut started = None;
-    let deadline = std::time::Instant::now() + crate::raft::support::PATIENCE;
+    let deadline = std::time::Instant::now() + crate::raft::support::WAIT_LIMIT;
     while started.is_none() {
         assert!(std::time::Instant::now() < deadline, "the files are still in use");
         let network = InProcessNetwork::default();

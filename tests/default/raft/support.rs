@@ -11,16 +11,16 @@ use zkpnet_ledger::{
 use zkpnet_raft::{EventStream, InProcessNetwork, Member, NodeId, RaftConfig, RaftService, Role};
 
 /// Long enough for a loaded machine. Only a failing test waits that long.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(20);
+pub(crate) const WAIT_LIMIT: Duration = Duration::from_secs(20);
 
 /// Waits until `check` returns a value.
 pub(crate) async fn poll_until<T>(what: &str, mut check: impl FnMut() -> Option<T>) -> T {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + WAIT_LIMIT;
     loop {
         if let Some(found) = check() {
             return found;
         }
-        assert!(Instant::now() < deadline, "waited {PATIENCE:?} in vain: {what}");
+        assert!(Instant::now() < deadline, "waited {WAIT_LIMIT:?} in vain: {what}");
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
 }
@@ -186,7 +186,7 @@ impl Cluster {
     /// Proposes the command until a leader commits it. Repeating is harmless, because each command
     /// has a task of its own.
     pub(crate) async fn decide(&self, command: Command) -> Result<Reply, Rejection> {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + WAIT_LIMIT;
         loop {
             // A leader of an earlier term would hold the proposal until its time limit.
             let leaders = self.running().filter(|raft| raft.status().role == Role::Leader);

@@ -181,7 +181,7 @@ impl Walk {
         }
         let members = self.leader().await.members().into_iter();
         self.voters = members
-            .filter(|member| member.standing == MemberRole::Voter)
+            .filter(|member| member.role == MemberRole::Voter)
             .map(|member| member.id)
             .collect();
     }
@@ -238,7 +238,8 @@ impl Walk {
 
     async fn step(&mut self) {
         let away = self.away();
-        let (there, majority) = (self.voters.len() - away.len(), self.voters.len() / 2 + 1);
+        let there = self.voters.len() - away.len();
+        let majority = self.voters.len() / 2 + 1;
         match self.rng.next_u64() % 6 {
             0 if there > majority => {
                 let there =

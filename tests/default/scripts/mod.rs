@@ -65,7 +65,8 @@ fn batch_files_are_of_cmd_in_form_and_in_words() {
                 ["$(", "${", "/dev/null", "#!", "; then", "done", "export ", "set -e", "[[", "`"];
             let found = foreign.iter().find(|word| line.contains(**word));
             assert_eq!(found, None, "{name}.bat:{}: {line}", number + 1);
-            let (opened, closed) = (line.matches('"').count(), 2);
+            let opened = line.matches('"').count();
+            let closed = 2;
             assert_eq!(opened % closed, 0, "{name}.bat:{}: a quote is open: {line}", number + 1);
         }
     }
@@ -202,7 +203,8 @@ fn systemd_gives_a_worker_the_longest_grace_that_can_be_set() {
     let read = |file: &str| std::fs::read_to_string(root().join(file)).unwrap();
     assert!(read("docs/configuration.md").contains("- `grace` (0ms to 1h,"));
     let unit = read("config/systemd/zkpnet-worker.service");
-    let limit = setting(&unit, "Service", "TimeoutStopSec").and_then(|it| it.strip_suffix("min"));
+    let limit =
+        setting(&unit, "Service", "TimeoutStopSec").and_then(|value| value.strip_suffix("min"));
     assert!(limit.unwrap().parse::<u32>().unwrap() > 60);
 }
 
@@ -236,8 +238,8 @@ fn the_linters_report_faults_in_new_files_and_leave_old_files_and_fixtures_alone
         }
     };
     let lint = || Command::new(folder.path().join("scripts/ci/lint.sh")).bounded_output().unwrap();
-    let (untyped_js, untyped_py) =
-        ("export const same = (x) => x;\n", "def same(x):\n    return x\n");
+    let untyped_js = "export const same = (x) => x;\n";
+    let untyped_py = "def same(x):\n    return x\n";
     write(&[
         ("clients/js/index.js", untyped_js),
         ("clients/js/imports_old.js", "export { same } from './index.js';\n"),
@@ -352,8 +354,8 @@ fn files_that_an_image_is_made_of_keep_their_line_ends_where_git_converts_them()
     let files = git(&["ls-files"]);
     assert!(files.lines().count() > 30, "{files}");
     for file in files.lines() {
-        let (before, after) =
-            (fs::read(root().join(file)).unwrap(), fs::read(folder.path().join(file)).unwrap());
+        let before = fs::read(root().join(file)).unwrap();
+        let after = fs::read(folder.path().join(file)).unwrap();
         assert!(before == after, "{file} has changed after a checkout");
     }
 }
@@ -363,7 +365,8 @@ fn files_that_an_image_is_made_of_keep_their_line_ends_where_git_converts_them()
 fn merkle_program(file: &str, number_suffix: &str, trees: &[Vec<Bytes32>]) -> String {
     let mut program = fs::read_to_string(root().join("docs/examples").join(file)).unwrap();
     let example = program.lines().last().unwrap().to_owned();
-    let (before, after) = (example.split('[').next().unwrap(), example.split(']').nth(1).unwrap());
+    let before = example.split('[').next().unwrap();
+    let after = example.split(']').nth(1).unwrap();
     for leaves in trees {
         let leaves: Vec<String> =
             leaves.iter().map(|leaf| format!("{leaf}{number_suffix}")).collect();

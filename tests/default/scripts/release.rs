@@ -197,7 +197,7 @@ fn released_on(machine: &str, version: &str) -> TempDir {
         ("bindings/c/install.sh", r#"mkdir "$1""#),
         ("scripts/release/crates.sh", r#"mkdir "$1""#),
         ("scripts/ci/bindings.sh", ""),
-        ("scripts/parts.sh", ""),
+        ("scripts/install-tools.sh", ""),
         ("scripts/wasm.sh", &*wasm),
         ("scripts/systems/musl.sh", "scripts/libraries.sh native/*musl $1 x86_64-linux-musl"),
         ("release-systems", RELEASE_SYSTEMS),
@@ -325,14 +325,15 @@ fn the_files_of_all_systems_are_published_together_with_one_list_of_checksums() 
     .map(|name| name.replace('V', VERSION))
     .to_vec();
     for (name, extension, _) in ARCHIVES {
-        expected
-            .extend(systems_of(name).iter().map(|it| format!("{name}-{VERSION}-{it}.{extension}")));
+        expected.extend(
+            systems_of(name).iter().map(|system| format!("{name}-{VERSION}-{system}.{extension}")),
+        );
     }
     expected.sort();
     for _attempt in 0..2 {
         let said = run_in(x86.path(), &publish, 0);
         let mut sent: Vec<_> =
-            said.split_whitespace().filter_map(|it| it.strip_prefix("./")).collect();
+            said.split_whitespace().filter_map(|word| word.strip_prefix("./")).collect();
         sent.sort_unstable();
         assert_eq!(sent, expected);
         let sums =
@@ -504,20 +505,20 @@ fn the_classic_builder_of_docker_gets_every_file_that_the_ignore_file_allows() {
 }
 
 #[test]
-#[ignore = "needs the packages of scripts/parts.sh"]
+#[ignore = "needs the packages of scripts/install-tools.sh"]
 fn helm_3_does_not_count_as_installed() {
     let copy = copy_with_stand_ins("x86_64", "*kubernetes-helm*");
     let folder = copy.path();
     write_script(&folder.join("bin/apt-get"), "exit 1");
     write_script(&folder.join("bin/helm"), "echo v3.21.4");
-    assert!(run_in(folder, "scripts/parts.sh", 1).contains("kubernetes-helm=4"));
+    assert!(run_in(folder, "scripts/install-tools.sh", 1).contains("kubernetes-helm=4"));
 }
 
 /// `scripts/ci/from-git.sh` gives this check an installed program, which must pass it.
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 fn only_a_build_with_debug_assertions_has_planted_defects() {
-    let mut check = Command::new(root().join("scripts/ci/unplanted.sh"));
+    let mut check = Command::new(root().join("scripts/ci/no-failpoints.sh"));
     let output = check.arg(zkpnet().get_program()).bounded_output().unwrap();
     let said = said_with(i32::from(cfg!(debug_assertions)), &output);
     assert!(said.contains("planted defects"), "{said}");

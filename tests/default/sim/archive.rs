@@ -280,7 +280,8 @@ impl World {
         };
         let record = self.ledger.task(task).expect("an open task").clone();
         let attempt = Attempt(record.latest_attempt.0 + 1);
-        let (term, incarnation) = (Term(self.term), worker.incarnation);
+        let term = Term(self.term);
+        let incarnation = worker.incarnation;
         let grant =
             Command::GrantLease { term, task, attempt, worker: worker.id.clone(), incarnation, at };
         drop(self.apply(&grant));
@@ -341,21 +342,21 @@ impl World {
         self.under_way.clear();
         self.claims += 1;
         (self.database.term, self.database.claim) = (term, self.claims);
-        let standing = self.ledger.archive();
+        let status = self.ledger.archive();
         let cursor = self.database.cursor;
-        prop_assert!(cursor <= standing.last, "the archive is ahead of the ledger");
-        if standing.policy.is_none() {
+        prop_assert!(cursor <= status.last, "the archive is ahead of the ledger");
+        if status.policy.is_none() {
             return Ok(());
         }
         let term = Term(term);
-        self.is_loss_unseen &= cursor < standing.archived;
-        if cursor > standing.archived {
+        self.is_loss_unseen &= cursor < status.archived;
+        if cursor > status.archived {
             self.reached.caught_up_by_cursor += 1;
             prop_assert_eq!(
                 self.apply(&Command::Archived { term, position: cursor }),
                 Ok(Reply::Done)
             );
-        } else if cursor < standing.archived {
+        } else if cursor < status.archived {
             self.reached.rearchived += 1;
             self.is_loss_unseen = false;
             prop_assert_eq!(self.apply(&Command::Rearchive { term }), Ok(Reply::Done));

@@ -6,7 +6,7 @@ use crate::sim::checks::{check_ends, check_nothing_changed, check_revocations, k
 use crate::sim::fixtures::{circuit, circuit_id, new_task, tenant_name, worker_id};
 use crate::sim::model::{Checked, Model, State};
 use crate::sim::ops::{
-    AttemptPick, ClockMove, Flaw, Life, Op, ResultPick, Route, Step, Submission, TaskPick,
+    AttemptPick, ClockMove, Defect, Life, Op, ResultPick, Route, Step, Submission, TaskPick,
     WorkerPick,
 };
 use proptest::prelude::*;
@@ -270,7 +270,7 @@ impl Cluster {
                 let (worker, incarnation) = self.worker(*worker, *life);
                 Command::LoseWorker { term, worker, incarnation, at }
             }
-            Op::Place { limit, held_keys } => {
+            Op::Host { limit, held_keys } => {
                 return Ok(self.place(usize::from(*limit), *held_keys));
             }
             Op::Grant { task, attempt, worker, life } => {
@@ -443,16 +443,16 @@ impl Cluster {
         new.options.priority = submission.priority;
         new.options.deadline_ms = submission.deadline_ms;
         new.options.max_attempts = submission.max_attempts;
-        match submission.flaw {
-            Some(Flaw::NoPublicInputs) => new.public_inputs.clear(),
-            Some(Flaw::TooManyPublicInputs) => new.public_inputs = vec![Digest([0; 32]); 17],
-            Some(Flaw::NoInput) => new.sealed_input.clear(),
-            Some(Flaw::ZeroAttempts) => new.options.max_attempts = Some(0),
-            Some(Flaw::TooManyAttempts) => {
+        match submission.defect {
+            Some(Defect::NoPublicInputs) => new.public_inputs.clear(),
+            Some(Defect::TooManyPublicInputs) => new.public_inputs = vec![Digest([0; 32]); 17],
+            Some(Defect::NoInput) => new.sealed_input.clear(),
+            Some(Defect::ZeroAttempts) => new.options.max_attempts = Some(0),
+            Some(Defect::TooManyAttempts) => {
                 new.options.max_attempts = Some(Policy::MAX_ATTEMPTS_LIMIT + 1)
             }
-            Some(Flaw::ZeroDeadline) => new.options.deadline_ms = Some(0),
-            Some(Flaw::LongSummary) => new.options.summary = Some("x".repeat(201).into()),
+            Some(Defect::ZeroDeadline) => new.options.deadline_ms = Some(0),
+            Some(Defect::LongSummary) => new.options.summary = Some("x".repeat(201).into()),
             None => {}
         }
         new
@@ -461,7 +461,9 @@ impl Cluster {
     /// What a scheduler would propose now, with every worker in its fleet: leases, or to take one
     /// back if no task can be placed.
     fn place(&self, limit: usize, held_keys: u8) -> Vec<Command> {
-        let (fleet, term, at) = (self.fleet(held_keys), self.term, self.at());
+        let fleet = self.fleet(held_keys);
+        let term = self.term;
+        let at = self.at();
         let grant = |placement: Placement| Command::GrantLease {
             term,
             task: placement.task,

@@ -25,7 +25,8 @@ fn heal(cluster: &mut Cluster, capacity: u32) -> Checked<FleetMember> {
             cluster.deliver(&Command::RegisterCircuit(Box::new(circuit(number, 0))))?;
         }
     }
-    let (worker, incarnation) = (worker_id(WORKERS), Incarnation(1));
+    let worker = worker_id(WORKERS);
+    let incarnation = Incarnation(1);
     cluster.deliver(&Command::RegisterWorker {
         worker: worker.clone(),
         incarnation,
@@ -39,10 +40,12 @@ fn heal(cluster: &mut Cluster, capacity: u32) -> Checked<FleetMember> {
     let others: Vec<(WorkerId, Incarnation)> =
         cluster.ledger().workers().map(|known| (known.id.clone(), known.incarnation)).collect();
     for (other, incarnation) in others.into_iter().filter(|(other, _)| *other != worker) {
-        let (term, at) = (cluster.term, cluster.at());
+        let term = cluster.term;
+        let at = cluster.at();
         cluster.deliver(&Command::LoseWorker { term, worker: other, incarnation, at })?;
     }
-    let (slots, is_on_trial) = (capacity, false);
+    let slots = capacity;
+    let is_on_trial = false;
     Ok(FleetMember {
         has_gpu: false,
         memory_bytes: u64::MAX,

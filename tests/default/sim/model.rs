@@ -518,7 +518,8 @@ impl Model {
         worker: &WorkerId,
         result: &ProvenResult,
     ) -> Decision {
-        let (now, circuits) = (self.now, self.circuits.clone());
+        let now = self.now;
+        let circuits = self.circuits.clone();
         let task = self.open_mut(id)?;
         if !task.leases.iter().any(|lease| lease.attempt == attempt && lease.worker == *worker) {
             return Err(Rejection::StaleAttempt { task: id, attempt });

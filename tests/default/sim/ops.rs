@@ -56,7 +56,7 @@ pub(crate) enum Op {
         worker: u8,
         life: Life,
     },
-    Place {
+    Host {
         limit: u8,
         held_keys: u8,
     },
@@ -189,12 +189,12 @@ pub(crate) struct Submission {
     pub(crate) deadline_ms: Option<u64>,
     pub(crate) max_attempts: Option<u32>,
     pub(crate) input_bytes: u8,
-    pub(crate) flaw: Option<Flaw>,
+    pub(crate) defect: Option<Defect>,
 }
 
 /// Flaws that the API refuses before the ledger sees them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Flaw {
+pub(crate) enum Defect {
     NoPublicInputs,
     TooManyPublicInputs,
     NoInput,
@@ -274,7 +274,7 @@ fn op() -> impl Strategy<Value = Op> {
         ),
         1 => (0..WORKERS, life()).prop_map(|(worker, life)| Op::DrainWorker { worker, life }),
         2 => (0..WORKERS, life()).prop_map(|(worker, life)| Op::LoseWorker { worker, life }),
-        10 => (1_u8..5, any::<u8>()).prop_map(|(limit, held_keys)| Op::Place { limit, held_keys }),
+        10 => (1_u8..5, any::<u8>()).prop_map(|(limit, held_keys)| Op::Host { limit, held_keys }),
         5 => (task(), attempt(), 0..WORKERS, life())
             .prop_map(|(task, attempt, worker, life)| Op::Grant { task, attempt, worker, life }),
         4 => (task(), attempt(), holder())
@@ -339,10 +339,10 @@ fn submission() -> impl Strategy<Value = Submission> {
         prop::option::weighted(0.3, prop_oneof![20 => 1_u64..30_000, 1 => Just(u64::MAX)]),
         prop::option::of(1_u32..=Policy::MAX_ATTEMPTS_LIMIT),
         1_u8..60,
-        prop::option::weighted(0.04, flaw()),
+        prop::option::weighted(0.04, defect()),
     );
     (identity, terms).prop_map(|((known_id, request, tenant, key), terms)| {
-        let (priority, deadline_ms, max_attempts, input_bytes, flaw) = terms;
+        let (priority, deadline_ms, max_attempts, input_bytes, defect) = terms;
         Submission {
             known_id,
             request,
@@ -352,20 +352,20 @@ fn submission() -> impl Strategy<Value = Submission> {
             deadline_ms,
             max_attempts,
             input_bytes,
-            flaw,
+            defect,
         }
     })
 }
 
-fn flaw() -> impl Strategy<Value = Flaw> {
+fn defect() -> impl Strategy<Value = Defect> {
     prop::sample::select(vec![
-        Flaw::NoPublicInputs,
-        Flaw::TooManyPublicInputs,
-        Flaw::NoInput,
-        Flaw::ZeroAttempts,
-        Flaw::TooManyAttempts,
-        Flaw::ZeroDeadline,
-        Flaw::LongSummary,
+        Defect::NoPublicInputs,
+        Defect::TooManyPublicInputs,
+        Defect::NoInput,
+        Defect::ZeroAttempts,
+        Defect::TooManyAttempts,
+        Defect::ZeroDeadline,
+        Defect::LongSummary,
     ])
 }
 

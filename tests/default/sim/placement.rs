@@ -66,10 +66,12 @@ fn naive(ledger: &Ledger, fleet: &[FleetMember], now: UnixMillis, limit: usize) 
         used_ms.insert(task.tenant, ledger.used_ms(task.tenant, now));
     }
     queue.retain(|task| waits(task, now) && task.deadline.is_none_or(|deadline| deadline > now));
-    let running_max = |tenant| ledger.tenant(tenant).and_then(|it| it.quota.running_tasks_max);
+    let running_max =
+        |tenant| ledger.tenant(tenant).and_then(|record| record.quota.running_tasks_max);
     let mut leases: BTreeMap<WorkerId, u64> =
         ledger.workers().map(|worker| (worker.id.clone(), ledger.leases_of(&worker.id))).collect();
-    let (mut placements, mut passed_over) = (Vec::new(), VecDeque::new());
+    let mut placements = Vec::new();
+    let mut passed_over = VecDeque::new();
     while placements.len() < limit {
         let may_run =
             |task: &Task| running_max(task.tenant).is_none_or(|max| running[&task.tenant] < max);
@@ -149,13 +151,16 @@ fn best_worker<'a>(
     let fewest = suited.iter().map(|member| failures(member)).min();
     let fit = suited.iter().filter_map(|member| {
         let held = leases[&member.worker];
-        let others: u64 =
-            suited.iter().filter(|it| it.worker != member.worker).map(|it| slots(it)).sum();
+        let others: u64 = suited
+            .iter()
+            .filter(|other| other.worker != member.worker)
+            .map(|other| slots(other))
+            .sum();
         let is_busy = held >= slots(member);
-        let has_room = held < u64::from(capacity(member)) && !(member.is_on_trial && held > 0);
+        let has_capacity = held < u64::from(capacity(member)) && !(member.is_on_trial && held > 0);
         let may_try = may_repeat || !member.is_on_trial || failures(member) == 0;
         let may_wait = !is_busy || waiting.max(1) > others;
-        let is_fit = has_room && may_try && may_wait && Some(failures(member)) == fewest;
+        let is_fit = has_capacity && may_try && may_wait && Some(failures(member)) == fewest;
         let load = held * 1000 / slots(member);
         let cost = (is_busy, !member.held_keys.contains(&task.circuit), load, &member.worker);
         is_fit.then_some((cost, *member))

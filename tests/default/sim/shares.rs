@@ -67,7 +67,8 @@ struct Simulation {
 
 impl Simulation {
     fn new(scenario: Scenario) -> Self {
-        let (tenants, workers) = (scenario.tenants.len(), scenario.workers.clone());
+        let tenants = scenario.tenants.len();
+        let workers = scenario.workers.clone();
         let mut sim = Self {
             scenario,
             ledger: Ledger::default(),
@@ -82,7 +83,8 @@ impl Simulation {
         sim.apply(Command::RaiseRules { to: RulesVersion::NEWEST });
         for tenant in 0..tenants {
             if tenant > 0 {
-                let (name, quota) = (tenant_name(tenant as u8), Quota::default());
+                let name = tenant_name(tenant as u8);
+                let quota = Quota::default();
                 sim.apply(Command::AddTenant { name, quota, at: sim.now });
             }
             let own = Circuit { id: circuit_id(tenant as u8), ..circuit(0, 0) };
@@ -93,8 +95,10 @@ impl Simulation {
     }
 
     fn add_worker(&mut self, slots: u32) {
-        let (worker, incarnation) = (worker_id(self.fleet.len() as u8), Incarnation(1));
-        let circuits: Vec<CircuitId> = self.ledger.circuits().map(|it| it.id.clone()).collect();
+        let worker = worker_id(self.fleet.len() as u8);
+        let incarnation = Incarnation(1);
+        let circuits: Vec<CircuitId> =
+            self.ledger.circuits().map(|circuit| circuit.id.clone()).collect();
         self.fleet.push(FleetMember {
             has_gpu: false,
             worker: worker.clone(),
@@ -106,7 +110,9 @@ impl Simulation {
             memory_bytes: u64::MAX,
         });
         self.held.push(VecDeque::new());
-        let (capacity, version, at) = (2 * slots, "1".into(), self.now);
+        let capacity = 2 * slots;
+        let version = "1".into();
+        let at = self.now;
         let session = 1;
         self.apply(Command::RegisterWorker {
             worker,
@@ -141,14 +147,14 @@ impl Simulation {
         self.ledger.task(id).unwrap()
     }
 
-    fn places(&self) -> u64 {
+    fn positions(&self) -> u64 {
         self.scenario.workers.iter().map(|(slots, _)| 2 * u64::from(*slots)).sum()
     }
 
     /// Lets the clients, the workers and the scheduler do all that they can do now.
     fn settle(&mut self) {
         for tenant in 0..self.busy {
-            while self.ledger.usage(TenantId(tenant as u64)).open_tasks < self.places() + 2 {
+            while self.ledger.usage(TenantId(tenant as u64)).open_tasks < self.positions() + 2 {
                 self.submit(tenant);
             }
         }
@@ -164,22 +170,29 @@ impl Simulation {
                 self.held.iter_mut().for_each(|held| held.retain(|held| *held != task));
             }
             for Placement { task, attempt, worker, incarnation } in placements {
-                let place = self.fleet.iter().position(|member| member.worker == worker).unwrap();
-                self.held[place].push_back(task);
+                let position =
+                    self.fleet.iter().position(|member| member.worker == worker).unwrap();
+                self.held[position].push_back(task);
                 let term = TERM;
                 self.apply(Command::GrantLease { term, task, attempt, worker, incarnation, at });
             }
         }
     }
 
-    fn start_proofs(&mut self, place: usize) {
-        let running = self.running.iter().filter(|(_, _, worker)| *worker == place).count();
-        for _ in running..self.scenario.workers[place].1 as usize {
-            let Some(task) = self.held[place].pop_front() else { return };
-            let (tenant, attempt) = (self.task(task).tenant, self.task(task).latest_attempt);
-            let (worker, at) = (self.fleet[place].worker.clone(), self.now);
+    fn start_proofs(&mut self, position: usize) {
+        let running = self.running.iter().filter(|(_, _, worker)| *worker == position).count();
+        for _ in running..self.scenario.workers[position].1 as usize {
+            let Some(task) = self.held[position].pop_front() else { return };
+            let tenant = self.task(task).tenant;
+            let attempt = self.task(task).latest_attempt;
+            let worker = self.fleet[position].worker.clone();
+            let at = self.now;
             self.apply(Command::StartAttempt { task, attempt, worker, at });
-            self.running.insert((at.plus(self.scenario.tenants[tenant.0 as usize].0), task, place));
+            self.running.insert((
+                at.plus(self.scenario.tenants[tenant.0 as usize].0),
+                task,
+                position,
+            ));
         }
     }
 
@@ -187,12 +200,13 @@ impl Simulation {
     fn run(&mut self, attempts: usize) {
         self.settle();
         for _ in 0..attempts {
-            let (at, task, place) = self.running.pop_first().unwrap();
+            let (at, task, position) = self.running.pop_first().unwrap();
             self.now = at;
-            let (tenant, attempt) = (self.task(task).tenant, self.task(task).latest_attempt);
+            let tenant = self.task(task).tenant;
+            let attempt = self.task(task).latest_attempt;
             let (proving_ms, fate) = self.scenario.tenants[tenant.0 as usize];
             self.used_ms[tenant.0 as usize] += proving_ms;
-            let worker = self.fleet[place].worker.clone();
+            let worker = self.fleet[position].worker.clone();
             self.apply(match fate {
                 Fate::Proved => {
                     let result = Box::new(ProvenResult {
@@ -231,8 +245,8 @@ impl Simulation {
 
     /// The time of the leases that wait for the next free slot, and can no longer be recalled.
     fn unrecallable_ms(&self) -> u64 {
-        let (.., place) = *self.running.first().unwrap();
-        let held = self.held[place].iter().map(|task| self.task(*task));
+        let (.., position) = *self.running.first().unwrap();
+        let held = self.held[position].iter().map(|task| self.task(*task));
         let kept = held.filter(|task| task.attempts.len() > RECALLS_MAX);
         kept.map(|task| self.scenario.tenants[task.tenant.0 as usize].0).sum()
     }
@@ -244,7 +258,8 @@ impl Simulation {
         self.now = self.now.plus((next_free.0 - self.now.0) * per_mille / 1_000);
         let task = self.submit(tenant);
         loop {
-            if let Some(at) = self.task(task).attempts.last().and_then(|it| it.started_at) {
+            if let Some(at) = self.task(task).attempts.last().and_then(|attempt| attempt.started_at)
+            {
                 return at.0 - next_free.0;
             }
             self.run(1);
@@ -263,7 +278,7 @@ fn busy_tenants_get_equal_worker_time() {
         sim.busy += 1;
         sim.used_ms.fill(0);
         // Only leases that workers hold at the two ends of the period can be missing or surplus.
-        let spread_ms_max = (sim.places() + 2) * longest_ms + HEAD_START_MS;
+        let spread_ms_max = (sim.positions() + 2) * longest_ms + HEAD_START_MS;
         for _ in 0..20 {
             sim.run(50);
             prop_assert!(sim.spread_ms() <= spread_ms_max, "{:?}", sim.used_ms);
@@ -334,7 +349,8 @@ fn the_outlook_has_the_order_of_the_scheduler() {
             let Placement { task, attempt, worker, incarnation } =
                 sim.ledger.place(&sim.fleet, sim.now, 1).remove(0);
             prop_assert_eq!(task, placement.task);
-            let (term, at) = (TERM, sim.now);
+            let term = TERM;
+            let at = sim.now;
             sim.apply(Command::GrantLease { term, task, attempt, worker, incarnation, at });
         }
         Ok(())

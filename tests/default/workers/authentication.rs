@@ -96,8 +96,8 @@ async fn bytes_that_are_no_call_end_their_connection_and_nothing_else() {
         let mut stream = TcpStream::connect(port.addr()).await.unwrap();
         // The other side may close the connection before everything is written.
         let _ = stream.write_all(&garbage).await;
-        let mut answer = Vec::new();
-        let ended = tokio::time::timeout(LIMIT, stream.read_to_end(&mut answer)).await;
+        let mut response = Vec::new();
+        let ended = tokio::time::timeout(LIMIT, stream.read_to_end(&mut response)).await;
         assert!(ended.is_ok(), "the connection stays open");
     }
     let task = rig.submit(1).await;

@@ -32,7 +32,7 @@ fn fixture(curve: &str, file: &str) -> PathBuf {
 /// The constraints and the key of `age_check`.
 fn digests(curve: &str) -> [Digest; 2] {
     ["circuit.r1cs", "circuit.zkey"]
-        .map(|it| sha256(File::open(fixture(curve, it)).unwrap()).unwrap())
+        .map(|name| sha256(File::open(fixture(curve, name)).unwrap()).unwrap())
 }
 
 fn request_with(curve: &str, inputs: Vec<u8>) -> Prove {
@@ -62,7 +62,7 @@ fn full_store(folder: &Path) -> Store {
     let store = Store::in_keys_dir(folder).unwrap();
     store.put_key(&shared_key()).unwrap();
     for path in
-        CURVES.iter().flat_map(|it| ["circuit.r1cs", "circuit.zkey"].map(|f| fixture(it, f)))
+        CURVES.iter().flat_map(|curve| ["circuit.r1cs", "circuit.zkey"].map(|f| fixture(curve, f)))
     {
         store.put(&mut File::open(path).unwrap()).unwrap();
     }
@@ -148,12 +148,13 @@ struct Source {
 impl Source {
     fn cached(&self) -> BTreeSet<Digest> {
         let entries = fs::read_dir(&self.cache).into_iter().flatten();
-        entries.filter_map(|it| it.unwrap().file_name().to_str()?.parse().ok()).collect()
+        entries.filter_map(|entry| entry.unwrap().file_name().to_str()?.parse().ok()).collect()
     }
 
     /// A prover whose cache has room for so many bytes.
     fn prover(folder: &Path, bytes_max: u64, files_max: usize) -> (Groth16Prover, Arc<Self>) {
-        let (all, cache) = (full_store(&folder.join("all")), folder.join("cache"));
+        let all = full_store(&folder.join("all"));
+        let cache = folder.join("cache");
         let store = Store::at(&cache);
         store.limit_as_cache(bytes_max);
         let prover = Groth16Prover::new(store);
@@ -168,10 +169,11 @@ impl KeySource for Source {
             self.cached().iter().for_each(|file| store.evict(*file).unwrap());
         }
         if self.cached().len() >= self.files_max {
-            return Err(FetchError::NoRoom("the disk is full".to_owned()));
+            return Err(FetchError::NoSpace("the disk is full".to_owned()));
         }
         let content = fs::read(self.all.path(&Digest(id.digest.0))).unwrap();
-        let (total, (first, rest)) = (content.len() as u64, content.split_at(1));
+        let total = content.len() as u64;
+        let (first, rest) = content.split_at(1);
         store.receive(id, TenantId::DEFAULT, 0, total, first).unwrap();
         self.seen.lock().unwrap().push(self.cached());
         store.receive(id, TenantId::DEFAULT, 1, total, rest).unwrap();
@@ -209,7 +211,7 @@ async fn a_task_shows_the_load_that_it_waited_for_and_a_later_one_shows_none() {
     let pool = ProverPool::launch(&supervisor, threads, Arc::new(prover)).await;
     let load_of = async |received| {
         let attempted = pool.prove(request("bn128"), received, &Default::default(), || {}).await;
-        let steps = attempted.effort.unwrap().steps;
+        let steps = attempted.resource_usage.unwrap().steps;
         attempted.result.map(|_| [steps.fetching_ms, steps.loading_ms]).unwrap()
     };
     let received = Instant::now();
@@ -255,16 +257,19 @@ async fn a_damaged_key_is_replaced_by_the_copy_of_the_first_coordinator_that_has
     let rig = Rig::single(&path("rig"), Worker::None, LONG_LEASE).await;
     let [bad, _, own] = ["bad", "good", "own"].map(|name| full_store(&path(name)));
     let [constraints, key] = digests("bn128");
-    let (of_bad, of_own) = (bad.path(&key), own.path(&key));
+    let of_bad = bad.path(&key);
+    let of_own = own.path(&key);
     [&of_bad, &of_own].into_iter().for_each(|path| flip_a_bit(path));
     // The transfer of the constraints was interrupted. It can only be resumed, because the
     // coordinators' first byte is wrong.
-    let (r1cs, content) = (own.path(&constraints), fs::read(fixture("bn128", "circuit.r1cs")));
+    let r1cs = own.path(&constraints);
+    let content = fs::read(fixture("bn128", "circuit.r1cs"));
     let mut content = content.unwrap();
     fs::remove_file(&r1cs).unwrap();
     fs::write(r1cs.with_extension("part"), &content[..100]).unwrap();
     content[0] ^= 1;
-    let (mut ports, mut coordinators) = (Vec::new(), Vec::new());
+    let mut ports = Vec::new();
+    let mut coordinators = Vec::new();
     for name in ["bad", "good"] {
         fs::write(path(name).join("circuits").join(constraints.to_string()), &content).unwrap();
         let port = open_one(&rig, &path(name), Guards::default()).await;

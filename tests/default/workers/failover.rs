@@ -9,7 +9,7 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::time::Duration;
 use zkpnet_actors::coordinator::tasks::Cancel;
-use zkpnet_actors::coordinator::worker_registry::{News, Report};
+use zkpnet_actors::coordinator::worker_registry::{AttemptUpdate, Report};
 use zkpnet_base::telemetry::{Page, Source};
 use zkpnet_ledger::{
     Attempt, Day, FailureCause, FailureKind, Ledger, TaskId, TaskStatus, TenantId, UsageTotals,
@@ -29,7 +29,8 @@ struct Three {
 impl Three {
     async fn start(folder: &Path, lease: Duration) -> Self {
         let network = InProcessNetwork::default();
-        let (mut rigs, mut listeners) = (Vec::new(), Vec::new());
+        let mut rigs = Vec::new();
+        let mut listeners = Vec::new();
         for number in 1..=3 {
             let options = Options { lease, ..Options::default() };
             rigs.push(Rig::member(number, folder, &network, Worker::None, options).await);
@@ -51,19 +52,19 @@ impl Three {
             self.rigs
                 .iter()
                 .enumerate()
-                .position(|(place, rig)| may(place) && rig.scheduler.is_enabled())
+                .position(|(position, rig)| may(position) && rig.scheduler.is_enabled())
         })
         .await
     }
 
-    fn address(&self, place: usize) -> SocketAddr {
-        self.addresses[&(place as u64 + 1)]
+    fn address(&self, position: usize) -> SocketAddr {
+        self.addresses[&(position as u64 + 1)]
     }
 
     /// Simulates a crash: neither the other coordinators nor workers can reach this one.
-    async fn crash(&mut self, place: usize) {
-        self.network.isolate(NodeId(place as u64 + 1), (1..=3).map(NodeId));
-        self.ports[place].take().unwrap().stop(Duration::ZERO).await;
+    async fn crash(&mut self, position: usize) {
+        self.network.isolate(NodeId(position as u64 + 1), (1..=3).map(NodeId));
+        self.ports[position].take().unwrap().stop(Duration::ZERO).await;
     }
 
     async fn end(self) {
@@ -94,9 +95,9 @@ async fn a_worker_that_was_told_of_a_follower_finds_the_leader() {
         session: 1,
         task: TaskId(uuid::Uuid::from_u128(1)),
         attempt: Attempt(1),
-        news: News::Started,
+        update: AttemptUpdate::Started,
         cpu_ms: None,
-        effort: None,
+        resource_usage: None,
         trace: None,
     };
     match Coordinator::report(&coordinator, report).await {
@@ -133,7 +134,7 @@ async fn a_proof_that_is_finished_during_a_failover_is_taken_by_the_next_leader(
         .await;
     three.crash(old).await;
     gate.open();
-    let new = three.leader(|place| place != old).await;
+    let new = three.leader(|position| position != old).await;
     let view = three.rigs[new].ended(task).await;
     assert_eq!((view.task.status(), view.task.attempts.len()), (TaskStatus::Completed, 1));
     poll_until("the worker follows", async || {
@@ -177,7 +178,7 @@ async fn failed_and_cancelled_attempts_are_charged_once_across_a_failover() {
     three.crash(old).await;
     gate.open();
 
-    let new = three.leader(|place| place != old).await;
+    let new = three.leader(|position| position != old).await;
     poll_until("the worker has reported", async || {
         (remote.session.status().leases == 0).then_some(())
     })
@@ -215,22 +216,24 @@ async fn members_export_the_measured_work_across_a_failover_unless_they_are_cut_
     let remote = Remote::start("worker-1", coordinator, minute).await;
     three.rigs[old].ended(three.rigs[old].submit(1).await).await;
     remote.end().await;
-    let finished = async || work(&three.rigs[old], "finished").filter(|it| (1.0..2.0).contains(it));
+    let finished =
+        async || work(&three.rigs[old], "finished").filter(|seconds| (1.0..2.0).contains(seconds));
     poll_until("the finished task counts", finished).await;
     three.rigs[old].submit(2).await;
     let measured = work(&three.rigs[old], "waiting");
     assert!(measured >= Some(60.0), "{measured:?}");
     let all_export_it_but = async |cut_off: Option<usize>| {
-        let expected = |place| measured.filter(|_| Some(place) != cut_off);
-        let is_right = |place: usize| work(&three.rigs[place], "waiting") == expected(place);
+        let expected = |position| measured.filter(|_| Some(position) != cut_off);
+        let is_right =
+            |position: usize| work(&three.rigs[position], "waiting") == expected(position);
         poll_until("the members' work", async || (0..3).all(is_right).then_some(())).await;
     };
-    for place in [(old + 1) % 3, old] {
+    for position in [(old + 1) % 3, old] {
         three.network.heal();
         all_export_it_but(None).await;
-        three.network.isolate(NodeId(place as u64 + 1), (1..=3).map(NodeId));
-        three.leader(|other| other != place).await;
-        all_export_it_but(Some(place)).await;
+        three.network.isolate(NodeId(position as u64 + 1), (1..=3).map(NodeId));
+        three.leader(|other| other != position).await;
+        all_export_it_but(Some(position)).await;
     }
     three.end().await;
 }

@@ -16,7 +16,8 @@ use zkpnet_worker::prover_pool::{Groth16Prover, Prove};
 
 #[actix_rt::test]
 async fn a_worker_without_the_key_fetches_it_and_keeps_it() {
-    let (folder, own_keys) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let folder = tempfile::tempdir().unwrap();
+    let own_keys = tempfile::tempdir().unwrap();
     let rig = Rig::single(folder.path(), Worker::None, LONG_LEASE).await;
     let port = open_one(&rig, shared_keys(), Guards::default()).await;
     let coordinator = reach(&port.addr(), Guards::default());
@@ -38,7 +39,8 @@ async fn a_worker_without_the_key_fetches_it_and_keeps_it() {
 #[actix_rt::test]
 #[ignore = "is slow"]
 async fn a_worker_that_cannot_store_the_key_proves_with_it_all_the_same() {
-    let (folder, own_keys) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let folder = tempfile::tempdir().unwrap();
+    let own_keys = tempfile::tempdir().unwrap();
     let rig = Rig::single(folder.path(), Worker::None, LONG_LEASE).await;
     let port = open_one(&rig, shared_keys(), Guards::default()).await;
     let coordinator = reach(&port.addr(), Guards::default());
@@ -59,8 +61,9 @@ async fn a_worker_that_cannot_store_the_key_proves_with_it_all_the_same() {
 
 #[actix_rt::test]
 async fn a_damaged_key_is_not_used_and_costs_the_task_no_attempt() {
-    let (folder, own_keys, bad_keys) =
-        (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let folder = tempfile::tempdir().unwrap();
+    let own_keys = tempfile::tempdir().unwrap();
+    let bad_keys = tempfile::tempdir().unwrap();
     let bad = Store::in_keys_dir(bad_keys.path()).unwrap();
     let damaged = bad.put_key(&shared_key()).unwrap().path();
     let mut bytes = std::fs::read(&damaged).unwrap();

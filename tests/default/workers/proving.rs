@@ -117,7 +117,8 @@ async fn an_idle_worker_is_known_to_drain_when_its_drain_ends() {
 #[actix_rt::test]
 async fn a_proof_that_nobody_acknowledged_is_reported_by_the_workers_next_life() {
     let folder = tempfile::tempdir().unwrap();
-    let (gate, never) = (Gate::closed(), Gate::closed());
+    let gate = Gate::closed();
+    let never = Gate::closed();
     let rig = Rig::single(folder.path(), Worker::None, LONG_LEASE).await;
     let port = open_one(&rig, shared_keys(), Guards::default()).await;
     let remote =

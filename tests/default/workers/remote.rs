@@ -37,7 +37,8 @@ pub(crate) fn open(
     keys: &Path,
     guards: Guards,
 ) -> RunningRpc {
-    let (raft, ports) = (rig.raft.clone(), ports.clone());
+    let raft = rig.raft.clone();
+    let ports = ports.clone();
     let address = move |node: NodeId| ports.get(&node.0).map(ToString::to_string);
     let topology = move || Topology {
         leader_grpc: raft.status().leader.and_then(|leader| address(leader.id)),

@@ -75,8 +75,8 @@ impl Graph {
 
     fn entries(&self) -> Vec<u8> {
         let entry = |(input, start): (&Declared, u32)| {
-            let place = bytes(2, &numbers(&[start, self.size(input)]));
-            bytes(2, &[bytes(1, input.0.as_bytes()), place].concat())
+            let position = bytes(2, &numbers(&[start, self.size(input)]));
+            bytes(2, &[bytes(1, input.0.as_bytes()), position].concat())
         };
         self.placed().flat_map(entry).collect()
     }

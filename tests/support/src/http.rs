@@ -170,7 +170,9 @@ impl Iterator for EventStream {
     type Item = SentEvent;
 
     fn next(&mut self) -> Option<SentEvent> {
-        let (mut id, mut kind, mut data) = (String::new(), String::new(), None);
+        let mut id = String::new();
+        let mut kind = String::new();
+        let mut data = None;
         loop {
             let mut line = String::new();
             self.0.read_line(&mut line).ok().filter(|read| *read > 0)?;
@@ -250,7 +252,8 @@ impl Seen {
         };
         let first = line()?;
         let mut words = first.split(' ');
-        let (method, target) = (words.next()?.to_owned(), words.next()?.to_owned());
+        let method = words.next()?.to_owned();
+        let target = words.next()?.to_owned();
         let mut headers = Vec::new();
         while let Some((name, value)) = line()?.split_once(':') {
             headers.push((name.to_ascii_lowercase(), value.trim().to_owned()));

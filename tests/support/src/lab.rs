@@ -19,7 +19,7 @@ pub struct Lab {
 
 /// A coordinator's name, ports and folder. After a restart another process uses them.
 #[derive(Clone)]
-pub struct Place {
+pub struct Host {
     pub name: String,
     pub http: u16,
     pub grpc: u16,
@@ -28,14 +28,14 @@ pub struct Place {
 }
 
 /// How a coordinator gets into its cluster.
-pub enum Entrance<'a> {
-    Founds(&'a [Place]),
-    Joins(&'a Place),
+pub enum JoinMode<'a> {
+    Founds(&'a [Host]),
+    Joins(&'a Host),
     /// Its folder already belongs to one.
     Has,
 }
 
-impl Place {
+impl Host {
     pub fn client(&self) -> Client {
         Client::new(&local(self.http))
     }
@@ -54,8 +54,8 @@ fn local(port: u16) -> String {
 }
 
 /// The addresses of one kind of port, as settings take them.
-fn addresses(places: &[Place], port: fn(&Place) -> u16) -> String {
-    places.iter().map(|place| local(port(place))).collect::<Vec<_>>().join(",")
+fn addresses(hosts: &[Host], port: fn(&Host) -> u16) -> String {
+    hosts.iter().map(|host| local(port(host))).collect::<Vec<_>>().join(",")
 }
 
 impl Lab {
@@ -75,78 +75,78 @@ impl Lab {
         self.folder.path().join(name)
     }
 
-    pub fn place(&self, name: &str, folder: &str) -> Place {
+    pub fn host(&self, name: &str, folder: &str) -> Host {
         let [http, grpc, raft] = std::array::from_fn(|_| free_port());
-        Place { name: name.to_owned(), http, grpc, raft, data: self.path(folder) }
+        Host { name: name.to_owned(), http, grpc, raft, data: self.path(folder) }
     }
 
     /// Places for `coordinator-1` and so on, in folders `PREFIX-1` and so on.
-    pub fn places(&self, count: usize, prefix: &str) -> Vec<Place> {
-        let place = |n| self.place(&format!("coordinator-{n}"), &format!("{prefix}-{n}"));
-        (1..=count).map(place).collect()
+    pub fn hosts(&self, count: usize, prefix: &str) -> Vec<Host> {
+        let host = |n| self.host(&format!("coordinator-{n}"), &format!("{prefix}-{n}"));
+        (1..=count).map(host).collect()
     }
 
     /// The environment variables for this place's coordinator.
-    fn settings(&self, place: &Place) -> Vec<(&'static str, String)> {
+    fn settings(&self, host: &Host) -> Vec<(&'static str, String)> {
         vec![
-            ("ZKPNET_COORDINATOR__ID", place.name.clone()),
-            ("ZKPNET_RAFT__NODE_ID", place.name.clone()),
+            ("ZKPNET_COORDINATOR__ID", host.name.clone()),
+            ("ZKPNET_RAFT__NODE_ID", host.name.clone()),
             ("ZKPNET_RAFT__HOST", "127.0.0.1".into()),
-            ("ZKPNET_RAFT__RAFT_PORT", place.raft.to_string()),
-            ("ZKPNET_RAFT__ADVERTISE_ADDRESS", local(place.raft)),
+            ("ZKPNET_RAFT__RAFT_PORT", host.raft.to_string()),
+            ("ZKPNET_RAFT__ADVERTISE_ADDRESS", local(host.raft)),
             ("ZKPNET_HTTP__HOST", "127.0.0.1".into()),
-            ("ZKPNET_HTTP__PORT", place.http.to_string()),
-            ("ZKPNET_HTTP__ADVERTISE_ADDRESS", local(place.http)),
+            ("ZKPNET_HTTP__PORT", host.http.to_string()),
+            ("ZKPNET_HTTP__ADVERTISE_ADDRESS", local(host.http)),
             ("ZKPNET_GRPC__HOST", "127.0.0.1".into()),
-            ("ZKPNET_GRPC__PORT", place.grpc.to_string()),
-            ("ZKPNET_GRPC__ADVERTISE_ADDRESS", local(place.grpc)),
-            ("ZKPNET_STORAGE__DATA_DIR", place.data.display().to_string()),
+            ("ZKPNET_GRPC__PORT", host.grpc.to_string()),
+            ("ZKPNET_GRPC__ADVERTISE_ADDRESS", local(host.grpc)),
+            ("ZKPNET_STORAGE__DATA_DIR", host.data.display().to_string()),
             ("ZKPNET_STORAGE__KEY_FILE", self.path("data.key").display().to_string()),
             ("ZKPNET_CLUSTER__TOKEN_FILE", self.path("token").display().to_string()),
             ("ZKPNET_TASKS__LEASE_DURATION", "2s".into()),
         ]
     }
 
-    pub fn coordinator(&self, place: &Place, entrance: &Entrance<'_>) -> Process {
-        self.coordinator_with(place, entrance, &[])
+    pub fn coordinator(&self, host: &Host, join_mode: &JoinMode<'_>) -> Process {
+        self.coordinator_with(host, join_mode, &[])
     }
 
     pub fn coordinator_with(
         &self,
-        place: &Place,
-        entrance: &Entrance<'_>,
+        host: &Host,
+        join_mode: &JoinMode<'_>,
         settings: &[(&str, String)],
     ) -> Process {
-        self.coordinator_of(zkpnet(), place, entrance, settings)
+        self.coordinator_of(zkpnet(), host, join_mode, settings)
     }
 
     /// As [`Self::coordinator_with`], with another program, such as that of an earlier release.
     pub fn coordinator_of(
         &self,
         mut command: Command,
-        place: &Place,
-        entrance: &Entrance<'_>,
+        host: &Host,
+        join_mode: &JoinMode<'_>,
         settings: &[(&str, String)],
     ) -> Process {
         without_settings(&mut command);
-        command.arg("coordinator").envs([NO_PRELOAD, BUILT_IN_DEV_KEYS]).envs(self.settings(place));
+        command.arg("coordinator").envs([NO_PRELOAD, BUILT_IN_DEV_KEYS]).envs(self.settings(host));
         command.envs(settings.iter().cloned());
-        match entrance {
-            Entrance::Founds(peers) => {
-                let peer = |peer: &Place| format!("{}={}", peer.name, local(peer.raft));
+        match join_mode {
+            JoinMode::Founds(peers) => {
+                let peer = |peer: &Host| format!("{}={}", peer.name, local(peer.raft));
                 let peers: Vec<String> = peers.iter().map(peer).collect();
                 command.env("ZKPNET_RAFT__BOOTSTRAP", "true");
                 command.env("ZKPNET_RAFT__PEERS", peers.join(","));
             }
-            Entrance::Joins(member) => {
+            JoinMode::Joins(member) => {
                 command.env("ZKPNET_RAFT__JOIN", local(member.raft));
             }
-            Entrance::Has => {}
+            JoinMode::Has => {}
         }
-        Process::start(&mut command, &self.path(&format!("{}-{}.log", place.name, place.http)))
+        Process::start(&mut command, &self.path(&format!("{}-{}.log", host.name, host.http)))
     }
 
-    pub fn worker(&self, coordinators: &[Place]) -> Process {
+    pub fn worker(&self, coordinators: &[Host]) -> Process {
         self.worker_with("worker-1", coordinators, &[]).0
     }
 
@@ -154,7 +154,7 @@ impl Lab {
     pub fn worker_with(
         &self,
         name: &str,
-        coordinators: &[Place],
+        coordinators: &[Host],
         settings: &[(&str, String)],
     ) -> (Process, Client) {
         self.worker_of(zkpnet(), name, coordinators, settings)
@@ -165,13 +165,13 @@ impl Lab {
         &self,
         program: Command,
         name: &str,
-        coordinators: &[Place],
+        coordinators: &[Host],
         settings: &[(&str, String)],
     ) -> (Process, Client) {
         let port = free_port();
         let own = [
             ("ZKPNET_WORKER__ID", name.to_owned()),
-            ("ZKPNET_WORKER__COORDINATOR_ADDRESS", addresses(coordinators, |place| place.grpc)),
+            ("ZKPNET_WORKER__COORDINATOR_ADDRESS", addresses(coordinators, |host| host.grpc)),
             (
                 "ZKPNET_STORAGE__DATA_DIR",
                 self.path(&format!("worker-{port}")).display().to_string(),
@@ -184,12 +184,8 @@ impl Lab {
     }
 
     /// Starts a gateway, and returns a client for it, too.
-    pub fn gateway(
-        &self,
-        coordinators: &[Place],
-        settings: &[(&str, String)],
-    ) -> (Process, Client) {
-        let own = [("ZKPNET_GATEWAY__COORDINATORS", addresses(coordinators, |place| place.http))];
+    pub fn gateway(&self, coordinators: &[Host], settings: &[(&str, String)]) -> (Process, Client) {
+        let own = [("ZKPNET_GATEWAY__COORDINATORS", addresses(coordinators, |host| host.http))];
         self.serve(zkpnet(), "gateway", free_port(), &[&own, settings].concat())
     }
 
@@ -208,40 +204,40 @@ impl Lab {
     }
 
     /// Runs `zkpnet cluster …` against this place's coordinator, with the cluster's token.
-    pub fn operate(&self, place: &Place, args: &[&str]) -> Output {
+    pub fn operate(&self, host: &Host, args: &[&str]) -> Output {
         let mut command = zkpnet();
         command.arg("cluster").args(args);
-        command.arg("--server").arg(place.server()).arg("--token-file").arg(self.path("token"));
+        command.arg("--server").arg(host.server()).arg("--token-file").arg(self.path("token"));
         command.bounded_output().unwrap()
     }
 
-    pub fn backup(&self, place: &Place, out: &Path) -> Output {
-        self.operate(place, &["backup", "--out", out.to_str().unwrap()])
+    pub fn backup(&self, host: &Host, out: &Path) -> Output {
+        self.operate(host, &["backup", "--out", out.to_str().unwrap()])
     }
 
     /// Runs `zkpnet cluster restore` with this place's configuration.
-    pub fn restore(&self, file: &Path, place: &Place) -> Output {
-        self.restore_command(file, place).bounded_output().unwrap()
+    pub fn restore(&self, file: &Path, host: &Host) -> Output {
+        self.restore_command(file, host).bounded_output().unwrap()
     }
 
-    pub fn restore_command(&self, file: &Path, place: &Place) -> Command {
+    pub fn restore_command(&self, file: &Path, host: &Host) -> Command {
         let mut command = zkpnet();
-        command.args(["cluster", "restore"]).arg(file).envs(self.settings(place));
+        command.args(["cluster", "restore"]).arg(file).envs(self.settings(host));
         command
     }
 
     /// Waits until this place's coordinator accepts tasks.
-    pub fn ready(&self, place: &Place) {
-        let client = place.client();
+    pub fn ready(&self, host: &Host) {
+        let client = host.client();
         poll_until("the coordinator to be ready", || {
             client.get("/readyz").is_ok_and(|response| response.status == 200).then_some(())
         });
     }
 
     /// Waits for a cluster of three voters that all have the same state.
-    pub fn has_three_voters(&self, place: &Place) {
+    pub fn has_three_voters(&self, host: &Host) {
         poll_until("three voters with one state", || {
-            let status = self.operate(place, &["status", "--output", "json"]);
+            let status = self.operate(host, &["status", "--output", "json"]);
             if !status.status.success() {
                 return None;
             }
@@ -266,9 +262,9 @@ pub fn submit_until_taken(client: &Client, number: u64) -> String {
 }
 
 /// Repeats the submission to all places until the leader accepts it.
-pub fn submit_to_leader(places: &[Place], number: u64) -> String {
+pub fn submit_to_leader(hosts: &[Host], number: u64) -> String {
     poll_until("the leader to take a submission", || {
-        places.iter().find_map(|place| submit(&place.client(), number))
+        hosts.iter().find_map(|host| submit(&host.client(), number))
     })
 }
 
@@ -300,8 +296,10 @@ pub struct Load {
 impl Load {
     pub fn start(clients: Vec<Client>) -> Self {
         static NUMBER: AtomicU64 = AtomicU64::new(1_000);
-        let (stop, taken) = (Arc::new(AtomicBool::new(false)), Arc::new(Mutex::new(Vec::new())));
-        let (stopped, takes) = (Arc::clone(&stop), Arc::clone(&taken));
+        let stop = Arc::new(AtomicBool::new(false));
+        let taken = Arc::new(Mutex::new(Vec::new()));
+        let stopped = Arc::clone(&stop);
+        let takes = Arc::clone(&taken);
         let thread = std::thread::spawn(move || {
             let began = Instant::now();
             while !stopped.load(Ordering::SeqCst) && began.elapsed() < LIMIT {

@@ -113,7 +113,8 @@ pub fn free_port() -> u16 {
 fn reserve_block() -> Range<u16> {
     // The connections of an earlier process may linger, so each one begins elsewhere.
     let blocks = PORTS.step_by(BLOCK);
-    let (count, skipped) = (blocks.len(), std::process::id() as usize % blocks.len());
+    let count = blocks.len();
+    let skipped = std::process::id() as usize % blocks.len();
     let lock = |first| Some((first, UdpSocket::bind((Ipv4Addr::LOCALHOST, first)).ok()?));
     let (first, lock) = blocks.cycle().skip(skipped).take(count).find_map(lock).expect("no ports");
     std::mem::forget(lock);
@@ -122,13 +123,13 @@ fn reserve_block() -> Range<u16> {
 
 /// Where `part` begins in `bytes`. The suites are not optimised, so a loop of their own would take
 /// seconds for a database or the memory of a process.
-pub fn places_of(part: &[u8], bytes: &[u8]) -> Vec<usize> {
+pub fn hosts_of(part: &[u8], bytes: &[u8]) -> Vec<usize> {
     memchr::memmem::find_iter(bytes, part).collect()
 }
 
 /// Whether `part` occurs in `bytes`.
 pub fn occurs_in(part: &[u8], bytes: &[u8]) -> bool {
-    !places_of(part, bytes).is_empty()
+    !hosts_of(part, bytes).is_empty()
 }
 
 /// The value of the first metric on a `/metrics` page whose line starts with `series`.

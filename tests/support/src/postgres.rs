@@ -137,12 +137,12 @@ impl Postgres {
         let lines = fs::read_to_string(&told).unwrap();
         let lines: Vec<&str> =
             lines.lines().filter(|line| !line.starts_with("synchronous_")).collect();
-        let place = format!(
+        let position = format!(
             "unix_socket_directories = '{}'\nlisten_addresses = '{}'\n",
             standby.folder.path().display(),
             standby.options.listen
         );
-        fs::write(&told, format!("{}\n{place}", lines.join("\n"))).unwrap();
+        fs::write(&told, format!("{}\n{position}", lines.join("\n"))).unwrap();
         standby.start();
         standby
     }
@@ -162,9 +162,9 @@ impl Postgres {
         self.wait_for("SELECT pg_is_in_recovery()", "f");
     }
 
-    fn wait_for(&self, sql: &str, answer: &str) {
-        poll_for(LIMIT, &format!("{answer} from {sql}"), || {
-            (self.sql_as_any("postgres", sql, "") == answer).then_some(())
+    fn wait_for(&self, sql: &str, response: &str) {
+        poll_for(LIMIT, &format!("{response} from {sql}"), || {
+            (self.sql_as_any("postgres", sql, "") == response).then_some(())
         });
     }
 

@@ -38,8 +38,10 @@ impl Programs {
     }
 
     fn wrapper(&self, step: &str, digest: &str, command: &str) -> Value {
-        let (path, runs) = (self.folder.join(format!("{step}-{digest}")), self.runs_file(step));
-        let (runs, zkpnet) = (runs.display(), self.zkpnet.display());
+        let path = self.folder.join(format!("{step}-{digest}"));
+        let runs = self.runs_file(step);
+        let runs = runs.display();
+        let zkpnet = self.zkpnet.display();
         write_script(&path, &format!("echo >> '{runs}'\nexec '{zkpnet}' {command} \"$@\""));
         json!([path])
     }
@@ -58,7 +60,8 @@ impl Programs {
 
     /// How often the witness programs and the prover programs were started.
     pub fn runs(&self) -> [usize; 2] {
-        ["witness", "prover"].map(|step| fs::read(self.runs_file(step)).map_or(0, |it| it.len()))
+        ["witness", "prover"]
+            .map(|step| fs::read(self.runs_file(step)).map_or(0, |content| content.len()))
     }
 
     fn runs_file(&self, step: &str) -> PathBuf {

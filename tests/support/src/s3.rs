@@ -78,7 +78,8 @@ impl S3Server {
     /// Returns when the server takes objects.
     pub fn start_again(&mut self) {
         assert!(self.process.is_none(), "it runs already");
-        let ([[http, grpc], [filer, filer_grpc], ..], host) = (self.ports, &self.host);
+        let [[http, grpc], [filer, filer_grpc], ..] = self.ports;
+        let host = &self.host;
         let mut command = self.weed("s3");
         command.args(["-config=users.json", "-port.iceberg=0"]).arg(format!("-ip.bind={host}"));
         command.args([format!("-port={http}"), format!("-port.grpc={grpc}")]);
@@ -215,7 +216,8 @@ impl Drop for S3Server {
 
 /// What `zkpnet doctor` says about a coordinator with these settings.
 pub fn doctor(settings: &[(&str, String)]) -> String {
-    let (mut doctor, folder) = (zkpnet(), tempfile::tempdir().unwrap());
+    let mut doctor = zkpnet();
+    let folder = tempfile::tempdir().unwrap();
     doctor.env_remove("AWS_ACCESS_KEY_ID").env_remove("AWS_SECRET_ACCESS_KEY");
     doctor.args(["doctor", "--role", "coordinator"]).envs(settings.iter().cloned());
     doctor.env("ZKPNET_STORAGE__DATA_DIR", folder.path());

@@ -1,7 +1,7 @@
 //! Batches: what is written only once, and what is refused.
 
 use crate::archive::support::{Database, completed, ended, items, proof_of};
-use zkpnet_archive::{ArchiveError, ArchiveItem, Claim};
+use zkpnet_archive::{ArchiveError, ArchiveItem, CursorClaim};
 use zkpnet_ledger::{Task, TaskStatus, TenantId, Term};
 
 fn ids_of(database: &Database) -> String {
@@ -99,7 +99,8 @@ async fn a_position_may_be_missing_and_the_cursor_moves_past_it() {
 async fn what_an_earlier_cluster_completed_stays_whatever_a_restored_one_makes_of_it() {
     let (database, store) = Database::migrated().await;
     let old = store.claim("old", Term(1), "coordinator-1").await.unwrap();
-    let (done, failed) = (completed(1), ended(2, TaskStatus::Failed, 1_760_000_000_500));
+    let done = completed(1);
+    let failed = ended(2, TaskStatus::Failed, 1_760_000_000_500);
     store.write_batch(&old, 0, &items(0, &[done.clone(), failed])).await.unwrap();
     // The cluster was restored from an older backup and uses the same database. This time the first
     // task fails and the second is completed.
@@ -109,11 +110,11 @@ async fn what_an_earlier_cluster_completed_stays_whatever_a_restored_one_makes_o
     assert_eq!(claim.position, 2);
     let kept = store.task(TenantId::DEFAULT, done.id).await.unwrap().unwrap();
     assert_eq!(
-        (kept.task, kept.proof, kept.place.epoch),
+        (kept.task, kept.proof, kept.host.epoch),
         (done.clone(), proof_of(&done), old.epoch)
     );
     let second = store.task(TenantId::DEFAULT, completed(2).id).await.unwrap().unwrap();
-    assert_eq!((second.task.status(), second.place.epoch), (TaskStatus::Completed, new.epoch));
+    assert_eq!((second.task.status(), second.host.epoch), (TaskStatus::Completed, new.epoch));
     let attempts = format!("SELECT count(*) FROM attempts WHERE task_id = '{}'", done.id);
     assert_eq!(database.sql(&attempts), done.attempts.len().to_string());
 }
@@ -138,7 +139,8 @@ async fn a_batch_is_written_whole_or_not_at_all() {
 async fn a_batch_is_a_handful_of_statements_however_large_it_is() {
     let (database, store) = Database::migrated().await;
     let claim = store.claim("cluster", Term(1), "coordinator-1").await.unwrap();
-    let mut claim: Claim = store.write_batch(&claim, 0, &items(0, &[completed(1)])).await.unwrap();
+    let mut claim: CursorClaim =
+        store.write_batch(&claim, 0, &items(0, &[completed(1)])).await.unwrap();
     for size in [1_u64, 2_000] {
         // The statements are counted in the server's own log.
         database.sql(&format!("ALTER DATABASE {} SET log_statement = 'all'", database.name));

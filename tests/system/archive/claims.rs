@@ -83,7 +83,8 @@ async fn archive_all(store: ArchiveStore, name: &'static str, last: u64, term: T
     let mut written = 0;
     let mut claim = store.claim("cluster", term, name).await.unwrap();
     while claim.position < last {
-        let (from, to) = (claim.position, (claim.position + 3).min(last));
+        let from = claim.position;
+        let to = (claim.position + 3).min(last);
         let tasks: Vec<_> = (from + 1..=to).map(completed).collect();
         match store.write_batch(&claim, from, &items(from, &tasks)).await {
             Ok(advanced) => {

@@ -290,11 +290,11 @@ async fn a_full_disk_is_unavailable_and_archiving_goes_on_when_there_is_room() {
     let folder = tempfile::tempdir().unwrap();
     let disk = SmallDisk::mount(folder.path(), 40);
     let server = Postgres::start_with(PostgresOptions { fsync: false, ..Default::default() });
-    let place = folder.path().join("tablespace");
-    std::fs::create_dir(&place).unwrap();
-    server.give(&place, 0o700);
+    let position = folder.path().join("tablespace");
+    std::fs::create_dir(&position).unwrap();
+    server.give(&position, 0o700);
     set_mode(folder.path(), 0o755);
-    server.sql("postgres", &format!("CREATE TABLESPACE small LOCATION '{}'", place.display()));
+    server.sql("postgres", &format!("CREATE TABLESPACE small LOCATION '{}'", position.display()));
     server.sql("postgres", "CREATE DATABASE archive TABLESPACE small");
     let store = ArchiveStore::open(server.settings("archive")).unwrap();
     store.migrate().await.unwrap();

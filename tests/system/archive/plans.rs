@@ -3,7 +3,7 @@
 
 use crate::archive::support::{completed, items};
 use crate::postgres::{Archive as _, Postgres, PostgresOptions};
-use zkpnet_archive::{ArchivePlace, ArchiveStore, RetentionRule, RetentionRules};
+use zkpnet_archive::{ArchivePosition, ArchiveStore, RetentionRule, RetentionRules};
 use zkpnet_ledger::{
     CircuitId, Labels, TaskFilter, TaskId, TaskStatus, TenantId, Term, UnixMillis,
 };
@@ -86,7 +86,7 @@ async fn no_read_looks_at_rows_that_it_does_not_show() {
     );
     mark(&server, "reads begin");
     for filter in filters() {
-        for before in [None, Some(ArchivePlace { epoch: 1, sequence: TASKS / 10 })] {
+        for before in [None, Some(ArchivePosition { epoch: 1, sequence: TASKS / 10 })] {
             for _ in 0..TIMES {
                 store.list(TenantId::DEFAULT, &filter, before, 20).await.unwrap();
             }

@@ -5,7 +5,7 @@ use crate::archive::support::{Database, completed, items, proof_of};
 use proptest::prelude::*;
 use proptest::test_runner::{Config, TestRunner};
 use std::collections::BTreeMap;
-use zkpnet_archive::{ArchiveItem, ArchivePlace, ArchivedTask, ItemContent};
+use zkpnet_archive::{ArchiveItem, ArchivePosition, ArchivedTask, ItemContent};
 use zkpnet_ledger::{Labels, Task, TaskFilter, TenantId, Term};
 
 fn as_archived(task: &Task) -> Task {
@@ -44,9 +44,9 @@ fn every_task_comes_back_as_it_was_but_for_its_keys() {
                 .collect();
             **claim = runtime.block_on(store.write_batch(&claim, from, &items)).unwrap();
             for (task, proof) in &generated {
-                let place = ArchivePlace { epoch: claim.epoch, sequence: task.sequence };
+                let index = ArchivePosition { epoch: claim.epoch, sequence: task.sequence };
                 let proof = proof.clone();
-                let expected = ArchivedTask { task: as_archived(task), proof, place };
+                let expected = ArchivedTask { task: as_archived(task), proof, index };
                 let found = runtime.block_on(store.task(task.tenant, task.id)).unwrap();
                 prop_assert_eq!(found, Some(expected));
                 let owner = runtime.block_on(store.owner_of(task.id)).unwrap();
@@ -80,7 +80,8 @@ async fn another_tenant_finds_nothing() {
     let (_database, store) = Database::migrated().await;
     let claim = store.claim("cluster", Term(1), "coordinator-1").await.unwrap();
     store.write_batch(&claim, 0, &items(0, &[completed(1)])).await.unwrap();
-    let (other, id) = (TenantId(4), completed(1).id);
+    let other = TenantId(4);
+    let id = completed(1).id;
     assert_eq!(store.task(other, id).await.unwrap(), None);
     assert_eq!(store.list(other, &TaskFilter::default(), None, 10).await.unwrap(), []);
 }
@@ -123,7 +124,8 @@ proptest! {
             .map(|(position, content)| ArchiveItem { position, content })
             .collect();
         runtime.block_on(store.write_batch(&claim, 0, &items)).unwrap();
-        let (mut expected_workers, mut expected_circuits) = (BTreeMap::new(), BTreeMap::new());
+        let mut expected_workers = BTreeMap::new();
+        let mut expected_circuits = BTreeMap::new();
         for item in &items {
             match &item.content {
                 ItemContent::Worker(worker) => {

@@ -71,16 +71,16 @@ async fn a_stand_by_that_was_promoted_has_whole_batches_and_every_one_that_was_a
     for round in 0..2 {
         let claim = store.claim("cluster", Term(1), "coordinator-1").await.unwrap();
         let begin = claim.position;
-        let (sender, mut answers) = mpsc::unbounded_channel();
+        let (sender, mut responses) = mpsc::unbounded_channel();
         let writer = tokio::spawn(write_on(store.clone(), claim, sender));
-        let mut last = answers.recv().await.unwrap();
+        let mut last = responses.recv().await.unwrap();
         // The server is killed at a random moment within the following batches.
         tokio::time::sleep(Duration::from_micros(u64::from(random.next_u32() % 60_000))).await;
         primary.stop(Stop::Kill);
         standby.promote();
         address.move_to(&standby);
         writer.await.unwrap();
-        while let Some(position) = answers.recv().await {
+        while let Some(position) = responses.recv().await {
             last = position;
         }
         let now = store.claim("cluster", Term(1), "coordinator-1").await.unwrap().position;

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 use tokio::sync::mpsc;
 use uuid::Uuid;
-use zkpnet_archive::{ArchiveItem, ArchiveSettings, ArchiveStore, Claim, ItemContent};
+use zkpnet_archive::{ArchiveItem, ArchiveSettings, ArchiveStore, CursorClaim, ItemContent};
 use zkpnet_ledger::{
     Attempt, AttemptEnd, AttemptRecord, CircuitId, Digest, FailureCause, FailureKind,
     FailureReason, Task, TaskId, TaskState, TaskStatus, TenantId, Timings, UnixMillis, WorkerId,
@@ -140,7 +140,7 @@ pub(crate) const BATCH: u64 = 40;
 /// Writes batches until one fails. Sends each position that was confirmed.
 pub(crate) async fn write_on(
     store: ArchiveStore,
-    mut claim: Claim,
+    mut claim: CursorClaim,
     answered: mpsc::UnboundedSender<u64>,
 ) {
     loop {

@@ -125,7 +125,8 @@ impl Bench {
 #[ignore = "needs PostgreSQL"]
 async fn a_certificate_is_checked_as_far_as_the_mode_says() {
     let authority = Authority::new();
-    let (own, other) = (authority.pem.as_str(), Authority::new().pem);
+    let own = authority.pem.as_str();
+    let other = Authority::new().pem;
     let bench = Bench::new(Some(authority.issue(ADDRESS)));
     assert!(!bench.is_tls(ArchiveSslMode::Disable, None).await.unwrap());
     for authority in [None, Some(other.as_str())] {
@@ -176,7 +177,8 @@ async fn a_server_without_tls_is_good_enough_for_prefer_alone() {
 #[tokio::test]
 #[ignore = "needs PostgreSQL"]
 async fn require_checks_the_authority_if_it_has_one_as_psql_does() {
-    let (own, other) = (Authority::new(), Authority::new().pem);
+    let own = Authority::new();
+    let other = Authority::new().pem;
     let bench = Bench::new(Some(own.issue("database.example")));
     for (authority, connects) in [(None, true), (Some(&*own.pem), true), (Some(&*other), false)] {
         assert_eq!(bench.psql_connects(authority), connects);

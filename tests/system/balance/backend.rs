@@ -38,8 +38,9 @@ impl Backend {
     fn start_as(name: &'static str, is_coordinator: bool) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let addr = listener.local_addr().unwrap();
-        let (is_ready, leads, is_down) =
-            (AtomicBool::new(true), AtomicBool::new(false), AtomicBool::new(false));
+        let is_ready = AtomicBool::new(true);
+        let leads = AtomicBool::new(false);
+        let is_down = AtomicBool::new(false);
         let state = Arc::new(State { name, is_coordinator, is_ready, leads, is_down });
         let shared = Arc::clone(&state);
         std::thread::spawn(move || {

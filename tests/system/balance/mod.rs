@@ -123,9 +123,9 @@ fn haproxy_of(
 
 /// Sends a read, and returns the name of the server that answered.
 fn read(client: &Client) -> String {
-    let answer = client.get("/api/v1/tasks").unwrap();
-    assert_eq!(answer.status, 200, "{:?}", answer.body);
-    answer.body.as_str().unwrap().to_owned()
+    let response = client.get("/api/v1/tasks").unwrap();
+    assert_eq!(response.status, 200, "{:?}", response.body);
+    response.body.as_str().unwrap().to_owned()
 }
 
 fn submit(client: &Client) -> Response {
@@ -134,9 +134,9 @@ fn submit(client: &Client) -> Response {
 
 /// Sends a write, and returns the name of the server that answered.
 fn write(client: &Client) -> String {
-    let answer = submit(client);
-    assert_eq!(answer.status, 200, "{:?}", answer.body);
-    answer.body.as_str().unwrap().to_owned()
+    let response = submit(client);
+    assert_eq!(response.status, 200, "{:?}", response.body);
+    response.body.as_str().unwrap().to_owned()
 }
 
 /// Sends requests until these servers, and no others, answer all requests of one round. No request
@@ -169,7 +169,8 @@ fn haproxy_takes_its_configuration_as_it_is() {
 #[test]
 #[ignore = "needs HAProxy"]
 fn haproxy_gives_a_gateway_that_is_not_ready_nothing_and_no_request_fails() {
-    let (first, second) = (Backend::start("first"), Backend::start("second"));
+    let first = Backend::start("first");
+    let second = Backend::start("second");
     let haproxy = haproxy("ready", &[&first, &second], &[]);
     until_answered_by(&haproxy.api, &["first", "second"]);
     first.set_ready(false);
@@ -181,7 +182,8 @@ fn haproxy_gives_a_gateway_that_is_not_ready_nothing_and_no_request_fails() {
 #[test]
 #[ignore = "needs HAProxy"]
 fn haproxy_passes_over_a_gateway_that_is_gone_and_no_request_fails() {
-    let (first, second) = (Backend::start("first"), Backend::start("second"));
+    let first = Backend::start("first");
+    let second = Backend::start("second");
     let haproxy = haproxy("gone", &[&first, &second], &[]);
     until_answered_by(&haproxy.api, &["first", "second"]);
     first.stop();
@@ -192,7 +194,7 @@ fn haproxy_passes_over_a_gateway_that_is_gone_and_no_request_fails() {
 /// until its first check has failed.
 fn until_written_to(client: &Client, name: &str) {
     poll_until(&format!("writes reach {name}"), || {
-        let is_taken = |answer: Response| answer.status == 200 && answer.body == name;
+        let is_taken = |response: Response| response.status == 200 && response.body == name;
         (0..IN_A_ROW).all(|_| is_taken(submit(client))).then_some(())
     });
 }
@@ -210,8 +212,8 @@ fn haproxy_spreads_reads_over_ready_coordinators_and_brings_writes_and_operators
         answered.into_iter().collect::<Vec<_>>()
     };
     let check = || {
-        let answer = haproxy.coordinators.post("/api/v1/proofs/verify", &[], &json!({})).unwrap();
-        answer.body.as_str().unwrap().to_owned()
+        let response = haproxy.coordinators.post("/api/v1/proofs/verify", &[], &json!({})).unwrap();
+        response.body.as_str().unwrap().to_owned()
     };
     assert_eq!(distinct(&|| write(&haproxy.coordinators)), ["one"]);
     assert_eq!(distinct(&|| read(&haproxy.coordinators)), ["one", "three", "two"]);
@@ -227,12 +229,16 @@ fn haproxy_spreads_reads_over_ready_coordinators_and_brings_writes_and_operators
     // Without a leader the client gets a coordinator's answer, not one of HAProxy's own.
     one.set_leading(false);
     poll_until("a write is refused", || {
-        let answer = submit(&haproxy.coordinators);
-        (answer.status != 200).then_some(answer)
+        let response = submit(&haproxy.coordinators);
+        (response.status != 200).then_some(response)
     });
     for _ in 0..IN_A_ROW {
-        let answer = submit(&haproxy.coordinators);
-        assert_eq!((answer.status, &answer.body["code"]), (503, &json!("no_leader")), "{answer:?}");
+        let response = submit(&haproxy.coordinators);
+        assert_eq!(
+            (response.status, &response.body["code"]),
+            (503, &json!("no_leader")),
+            "{response:?}"
+        );
     }
     three.set_leading(true);
     until_written_to(&haproxy.leader, "three");
@@ -247,7 +253,8 @@ fn haproxy_keeps_what_is_for_operators_from_the_public() {
     let gateway = Backend::start("gateway");
     let one = Backend::start_coordinator("one");
     one.set_leading(true);
-    let (two, three) = (Backend::start_coordinator("two"), Backend::start_coordinator("three"));
+    let two = Backend::start_coordinator("two");
+    let three = Backend::start_coordinator("three");
     let haproxy = haproxy("denied", &[&gateway], &[&one, &two, &three]);
     until_written_to(&haproxy.leader, "one");
     for public in [&haproxy.api, &haproxy.coordinators] {
@@ -321,7 +328,8 @@ fn nginx_of(text: &str, name: &str, servers: &[String]) -> Nginx {
 #[test]
 #[ignore = "needs nginx"]
 fn nginx_passes_over_a_server_that_is_gone_and_no_request_fails() {
-    let (first, second) = (Backend::start("first"), Backend::start("second"));
+    let first = Backend::start("first");
+    let second = Backend::start("second");
     let nginx = nginx("nginx-gone", &[&first, &second]);
     until_answered_by(&nginx.api, &["first", "second"]);
     first.stop();
@@ -332,13 +340,14 @@ fn nginx_passes_over_a_server_that_is_gone_and_no_request_fails() {
 #[test]
 #[ignore = "needs nginx"]
 fn nginx_passes_on_a_503_and_still_uses_the_server() {
-    let (first, second) = (Backend::start("first"), Backend::start("second"));
+    let first = Backend::start("first");
+    let second = Backend::start("second");
     let nginx = nginx("nginx-unready", &[&first, &second]);
     first.set_ready(false);
     second.set_ready(false);
     for _ in 0..IN_A_ROW {
-        let answer = nginx.api.get("/unless-unready").unwrap();
-        assert_eq!((answer.status, answer.text.as_str()), (503, "draining\n"));
+        let response = nginx.api.get("/unless-unready").unwrap();
+        assert_eq!((response.status, response.text.as_str()), (503, "draining\n"));
         assert_eq!(submit(&nginx.api).status, 200);
     }
 }
@@ -349,8 +358,8 @@ fn nginx_writes_no_request_and_no_response_to_its_disk() {
     let server = Backend::start("server");
     let nginx = nginx("nginx-disk", &[&server]);
     // A gateway may allow more than the default of `http.body_limit_bytes`.
-    let answer = nginx.api.send("POST", "/api/v1/tasks/batch", &[], &vec![b' '; 11 << 20]);
-    assert_eq!(answer.unwrap().status, 200);
+    let response = nginx.api.send("POST", "/api/v1/tasks/batch", &[], &vec![b' '; 11 << 20]);
+    assert_eq!(response.unwrap().status, 200);
 
     let mut slow = TcpStream::connect(nginx.api.address()).unwrap();
     slow.set_read_timeout(Some(LIMIT)).unwrap();

@@ -10,14 +10,14 @@ use std::process::Command;
 use std::time::Duration;
 use zkpnet_test_support::Bounded as _;
 use zkpnet_test_support::files;
-use zkpnet_test_support::lab::{Entrance, Lab, Place, submit_until_taken};
+use zkpnet_test_support::lab::{Host, JoinMode, Lab, submit_until_taken};
 use zkpnet_test_support::system::symlink;
 use zkpnet_test_support::{Client, Process, metric, poll_for, poll_until, succeeded, zkpnet};
 
 /// Coordinators and a gateway.
 struct Nodes {
     processes: Vec<Process>,
-    places: Vec<Place>,
+    hosts: Vec<Host>,
     gateway: Client,
     lab: Lab,
 }
@@ -29,15 +29,15 @@ impl Nodes {
         count: usize,
         settings: impl Fn(&str) -> Vec<(&'static str, String)>,
     ) -> Self {
-        let places = lab.places(count, "data");
+        let hosts = lab.hosts(count, "data");
         let mut own = settings("coordinator");
         // The lab's short leases are for tests that lose workers.
         own.push(("ZKPNET_TASKS__LEASE_DURATION", "30s".to_owned()));
-        let start = |place| lab.coordinator_with(place, &Entrance::Founds(&places), &own);
-        let mut processes: Vec<Process> = places.iter().map(start).collect();
-        let (process, gateway) = lab.gateway(&places, &settings("gateway"));
+        let start = |host| lab.coordinator_with(host, &JoinMode::Founds(&hosts), &own);
+        let mut processes: Vec<Process> = hosts.iter().map(start).collect();
+        let (process, gateway) = lab.gateway(&hosts, &settings("gateway"));
         processes.push(process);
-        let nodes = Self { processes, places, gateway, lab };
+        let nodes = Self { processes, hosts, gateway, lab };
         let scheme =
             if own.iter().any(|(name, _)| name.contains("TLS")) { "https" } else { "http" };
         for address in [nodes.coordinators(), nodes.gateways()].concat() {
@@ -51,7 +51,7 @@ impl Nodes {
     }
 
     fn start_worker(&mut self) {
-        self.processes.push(self.lab.worker(&self.places));
+        self.processes.push(self.lab.worker(&self.hosts));
     }
 
     fn gateways(&self) -> Vec<String> {
@@ -59,7 +59,7 @@ impl Nodes {
     }
 
     fn coordinators(&self) -> Vec<String> {
-        self.places.iter().map(|place| place.client().address().to_owned()).collect()
+        self.hosts.iter().map(|host| host.client().address().to_owned()).collect()
     }
 
     fn nginx(&self, text: &str, name: &str) -> Nginx {
@@ -100,8 +100,8 @@ fn with_keys(_role: &str) -> Vec<(&'static str, String)> {
 fn log_in(proxy: &Client, key: &str) {
     let origin = format!("http://{}", proxy.address());
     let headers = [("origin", &*origin), ("content-type", "application/x-www-form-urlencoded")];
-    let answer = proxy.send("POST", "/login", &headers, format!("key={key}").as_bytes()).unwrap();
-    assert!(answer.header("set-cookie").is_some(), "{answer:?}");
+    let response = proxy.send("POST", "/login", &headers, format!("key={key}").as_bytes()).unwrap();
+    assert!(response.header("set-cookie").is_some(), "{response:?}");
 }
 
 #[test]
@@ -130,7 +130,7 @@ fn a_wait_ends_when_its_client_leaves_a_proxy_and_a_large_body_gets_the_nodes_re
     let haproxy = nodes.haproxy(aborting, "haproxy-wait");
     // There is no worker, so the task does not end.
     let task = submit_until_taken(&nodes.gateway, 1);
-    let coordinator = nodes.places[0].client();
+    let coordinator = nodes.hosts[0].client();
     let entrances = [
         (&nginx.api, &nodes.gateway),
         (&haproxy.api, &nodes.gateway),

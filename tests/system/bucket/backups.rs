@@ -8,8 +8,8 @@ use zkpnet_test_support::{said_with, zkpnet};
 /// Replaces the cluster by a restored one, which is not started.
 fn restore(cluster: &mut BucketCluster, backup: &Path, folder: &str) {
     cluster.coordinators[0] = None;
-    cluster.places[0] = cluster.lab.place("coordinator-1", folder);
-    said_with(0, &cluster.lab.restore(backup, &cluster.places[0]));
+    cluster.hosts[0] = cluster.lab.host("coordinator-1", folder);
+    said_with(0, &cluster.lab.restore(backup, &cluster.hosts[0]));
 }
 
 #[test]
@@ -19,10 +19,11 @@ fn a_backup_has_the_buckets_files_and_a_restore_takes_a_new_prefix() {
     cluster.add_circuit();
     let task = cluster.submit(LARGE);
     cluster.until_disks_are_empty();
-    let (backup, old, files) =
-        (cluster.lab.path("backup"), cluster.object(""), cluster.in_bucket());
+    let backup = cluster.lab.path("backup");
+    let old = cluster.object("");
+    let files = cluster.in_bucket();
     said_with(0, &cluster.lab.backup(cluster.leader(), &backup));
-    assert_eq!(on_disk(&cluster.places[0]), [].into(), "a backup needs no disk space");
+    assert_eq!(on_disk(&cluster.hosts[0]), [].into(), "a backup needs no disk space");
 
     restore(&mut cluster, &backup, "restored");
     cluster.restart(0, &cluster.no_cache());
@@ -46,10 +47,11 @@ fn the_backup_of_a_stopped_coordinator_needs_its_bucket_and_the_restore_needs_no
     let task = cluster.submit(LARGE);
     cluster.until_disks_are_empty();
     cluster.coordinators[0].take().unwrap().stop();
-    let (backup, config) = (cluster.lab.path("backup"), cluster.lab.path("coordinator.yaml"));
+    let backup = cluster.lab.path("backup");
+    let config = cluster.lab.path("coordinator.yaml");
     let mut take = zkpnet();
     take.args(["cluster", "backup", "--accept-loss", "--out"]).arg(&backup);
-    take.arg("--from-data-dir").arg(cluster.places[0].raft_dir());
+    take.arg("--from-data-dir").arg(cluster.hosts[0].raft_dir());
     let refusal = said_with(2, &take.bounded_output().unwrap());
     assert!(refusal.contains("s3://keys/teams/zk") && refusal.contains("--config"), "{refusal}");
 

@@ -7,7 +7,7 @@ use sha2::{Digest as _, Sha256};
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::process::{Command, Output};
-use zkpnet_test_support::lab::{Entrance, Lab, Place};
+use zkpnet_test_support::lab::{Host, JoinMode, Lab};
 use zkpnet_test_support::s3::S3Server;
 use zkpnet_test_support::{Client, Process, Response, metric, poll_until, succeeded, zkpnet};
 
@@ -22,7 +22,7 @@ pub(crate) const LARGE: usize = 100_000;
 
 pub(crate) struct BucketCluster {
     pub(crate) coordinators: Vec<Option<Process>>,
-    pub(crate) places: Vec<Place>,
+    pub(crate) hosts: Vec<Host>,
     pub(crate) s3: S3Server,
     pub(crate) lab: Lab,
     _turn: File,
@@ -43,14 +43,15 @@ pub(crate) fn with(mut settings: Settings, name: &'static str, value: &str) -> S
 }
 
 /// The files on a coordinator's disk, without the keys of Merkle circuits.
-pub(crate) fn on_disk(place: &Place) -> BTreeSet<String> {
-    let entries = std::fs::read_dir(place.data.join("keys/circuits")).into_iter().flatten();
+pub(crate) fn on_disk(host: &Host) -> BTreeSet<String> {
+    let entries = std::fs::read_dir(host.data.join("keys/circuits")).into_iter().flatten();
     let files = entries.map(Result::unwrap).filter(|entry| !is_merkle_key(&entry.path()));
     files.map(|entry| entry.file_name().into_string().unwrap()).collect()
 }
 
 pub(crate) fn read_from_bucket(worker: &Client) -> u64 {
-    let (page, name) = (worker.get("/metrics").unwrap().text, "zkpnet_bucket_read_bytes_total");
+    let page = worker.get("/metrics").unwrap().text;
+    let name = "zkpnet_bucket_read_bytes_total";
     if page.contains(name) { metric(&page, name) } else { 0 }
 }
 
@@ -58,11 +59,12 @@ impl BucketCluster {
     /// No coordinator runs yet.
     pub(crate) fn prepare(count: usize, start_server: impl FnOnce(&Lab) -> S3Server) -> Self {
         let lab = Lab::new();
-        let (places, s3) = (lab.places(count, "coordinator"), start_server(&lab));
+        let hosts = lab.hosts(count, "coordinator");
+        let s3 = start_server(&lab);
         // A server mostly waits while it starts, so that needs no turn.
         let turn = File::create(TURN).unwrap();
         turn.lock().unwrap();
-        Self { coordinators: places.iter().map(|_| None).collect(), places, s3, lab, _turn: turn }
+        Self { coordinators: hosts.iter().map(|_| None).collect(), hosts, s3, lab, _turn: turn }
     }
 
     /// A cluster that uses the bucket. `settings` gets the usual ones.
@@ -84,11 +86,10 @@ impl BucketCluster {
     }
 
     pub(crate) fn found(&mut self, settings: &Settings) {
-        let start = |place| {
-            Some(self.lab.coordinator_with(place, &Entrance::Founds(&self.places), settings))
-        };
-        self.coordinators = self.places.iter().map(start).collect();
-        self.places.iter().for_each(|place| self.lab.ready(place));
+        let start =
+            |host| Some(self.lab.coordinator_with(host, &JoinMode::Founds(&self.hosts), settings));
+        self.coordinators = self.hosts.iter().map(start).collect();
+        self.hosts.iter().for_each(|host| self.lab.ready(host));
     }
 
     /// Starts a coordinator again, and does not wait for it.
@@ -96,7 +97,7 @@ impl BucketCluster {
         if let Some(running) = self.coordinators[number].take() {
             running.stop();
         }
-        let process = self.lab.coordinator_with(&self.places[number], &Entrance::Has, settings);
+        let process = self.lab.coordinator_with(&self.hosts[number], &JoinMode::Has, settings);
         self.coordinators[number].insert(process)
     }
 
@@ -104,11 +105,13 @@ impl BucketCluster {
         self.coordinators[number].as_ref().unwrap().said()
     }
 
-    pub(crate) fn leader(&self) -> &Place {
-        let leads = |place: &&Place| {
-            place.client().get("/health").is_ok_and(|it| it.body["raft"]["is_leader"] == true)
+    pub(crate) fn leader(&self) -> &Host {
+        let leads = |host: &&Host| {
+            host.client()
+                .get("/health")
+                .is_ok_and(|health| health.body["raft"]["is_leader"] == true)
         };
-        poll_until("a leader", || self.places.iter().find(leads))
+        poll_until("a leader", || self.hosts.iter().find(leads))
     }
 
     /// Runs `zkpnet cluster …`.
@@ -117,7 +120,7 @@ impl BucketCluster {
     }
 
     /// What `zkpnet cluster files` says.
-    pub(crate) fn census(&self) -> Value {
+    pub(crate) fn replica_report(&self) -> Value {
         poll_until("a census", || {
             serde_json::from_slice(&self.operate(&["files", "--output", "json"]).stdout).ok()
         })
@@ -126,20 +129,20 @@ impl BucketCluster {
     pub(crate) fn until_healthy(&self) {
         let output =
             self.operate(&["wait", "--healthy", "--timeout", "120s", "--stable-for", "100ms"]);
-        assert!(output.status.success(), "{}", self.census());
+        assert!(output.status.success(), "{}", self.replica_report());
     }
 
     /// Waits until the cluster uses the bucket, and that has all files.
     pub(crate) fn until_in_bucket(&self) {
         poll_until("the bucket to be in use", || {
-            let bucket = self.census()["bucket"].take();
+            let bucket = self.replica_report()["bucket"].take();
             let is_used = bucket["unused"].is_null() && bucket["error"].is_null();
             (is_used && bucket["missing"]["count"] == 0).then_some(())
         });
     }
 
     pub(crate) fn until_disks_are_empty(&self) {
-        let are_empty = || self.places.iter().all(|place| on_disk(place).is_empty());
+        let are_empty = || self.hosts.iter().all(|host| on_disk(host).is_empty());
         poll_until("the copies to be evicted", || are_empty().then_some(()));
     }
 
@@ -192,30 +195,31 @@ impl BucketCluster {
 
     pub(crate) fn submit(&self, bytes: usize) -> String {
         poll_until("a task to be accepted", || {
-            let answer = self.send(bytes);
-            assert!(matches!(answer.status, 202 | 503), "{answer:?}");
-            Some(answer.body["task_id"].as_str().filter(|_| answer.status == 202)?.to_owned())
+            let response = self.send(bytes);
+            assert!(matches!(response.status, 202 | 503), "{response:?}");
+            Some(response.body["task_id"].as_str().filter(|_| response.status == 202)?.to_owned())
         })
     }
 
     /// Uploads a file in pieces, from where the leader says. Returns the last response.
     pub(crate) fn upload(&self, file: &[u8]) -> Response {
-        let (client, path) = (self.leader().client(), format!("/api/v1/uploads/{}", digest(file)));
+        let client = self.leader().client();
+        let path = format!("/api/v1/uploads/{}", digest(file));
         let token =
             format!("Bearer {}", std::fs::read_to_string(self.lab.path("token")).unwrap().trim());
-        let mut answer = client.send("GET", &path, &[("authorization", &token)], b"").unwrap();
-        while let (200, Some(received)) = (answer.status, answer.body["received"].as_u64()) {
+        let mut response = client.send("GET", &path, &[("authorization", &token)], b"").unwrap();
+        while let (200, Some(received)) = (response.status, response.body["received"].as_u64()) {
             let first = (received as usize).min(file.len() - 1);
             let end = file.len().min(first + (4 << 20));
             let range = format!("bytes {first}-{}/{}", end - 1, file.len());
             let headers = [("authorization", token.as_str()), ("content-range", &range)];
-            answer = client.send("PUT", &path, &headers, &file[first..end]).unwrap();
+            response = client.send("PUT", &path, &headers, &file[first..end]).unwrap();
         }
-        answer
+        response
     }
 
     pub(crate) fn worker(&self, name: &str, settings: &[(&str, String)]) -> (Process, Client) {
-        self.lab.worker_with(name, &self.places, settings)
+        self.lab.worker_with(name, &self.hosts, settings)
     }
 
     pub(crate) fn proved(&self, task: &str) -> Value {

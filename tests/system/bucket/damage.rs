@@ -29,10 +29,12 @@ fn a_damaged_or_deleted_object_is_replaced_by_a_coordinators_copy() {
 fn a_damaged_copy_on_the_disk_never_becomes_an_object() {
     let cluster = BucketCluster::start(1, |_, usual| usual);
     cluster.add_circuit();
-    std::fs::write(cluster.places[0].data.join("keys/circuits").join(key_digest()), b"damaged")
+    std::fs::write(cluster.hosts[0].data.join("keys/circuits").join(key_digest()), b"damaged")
         .unwrap();
     cluster.s3.delete(&cluster.object(&key_digest()));
-    poll_until("the loss to show", || (cluster.census()["nowhere"]["count"] == 1).then_some(()));
+    poll_until("the loss to show", || {
+        (cluster.replica_report()["nowhere"]["count"] == 1).then_some(())
+    });
     assert!(!cluster.in_bucket().contains(&key_digest()));
 }
 
@@ -47,10 +49,12 @@ fn the_loss_of_the_only_copy_is_reported_and_adding_the_circuit_again_repairs_it
     cluster.until_disks_are_empty();
     cluster.s3.write(&cluster.object(&key_digest()), b"damaged");
     let _worker = cluster.worker("worker-1", &[]);
-    poll_until("the loss to show", || (cluster.census()["nowhere"]["count"] == 1).then_some(()));
-    let census = said_with(1, &cluster.operate(&["files"]));
+    poll_until("the loss to show", || {
+        (cluster.replica_report()["nowhere"]["count"] == 1).then_some(())
+    });
+    let replica_report = said_with(1, &cluster.operate(&["files"]));
     let line = format!("missing or damaged in the bucket:\n  the file {} of age", key_digest());
-    assert!(census.contains(&line), "{census}");
+    assert!(replica_report.contains(&line), "{replica_report}");
 
     cluster.add_circuit();
     cluster.proved(&task);
@@ -79,5 +83,7 @@ fn a_backup_that_finds_damage_fails_and_the_cluster_learns_of_it() {
     cluster.until_disks_are_empty();
     cluster.s3.write(&cluster.object(&key_digest()), b"damaged");
     assert!(!cluster.lab.backup(cluster.leader(), &cluster.lab.path("backup")).status.success());
-    poll_until("the loss to show", || (cluster.census()["nowhere"]["count"] == 1).then_some(()));
+    poll_until("the loss to show", || {
+        (cluster.replica_report()["nowhere"]["count"] == 1).then_some(())
+    });
 }

@@ -43,7 +43,8 @@ fn released_files_stay_for_the_grace_period_and_nothing_else_is_ever_deleted() {
 fn a_prefix_that_another_cluster_has_marked_or_a_copy_keeps_marking_is_left_alone() {
     let cluster =
         BucketCluster::start(1, |_, usual| with(usual, "ZKPNET_BUCKET__DELETE_AFTER", "4s"));
-    let (cluster_id, stranger) = (cluster.cluster_id(), digest(b"of the copy"));
+    let cluster_id = cluster.cluster_id();
+    let stranger = digest(b"of the copy");
     let path = format!("{cluster_id}/zkpnet.json");
     let marker: Value = serde_json::from_str(&cluster.s3.read(&path)).unwrap();
     assert_eq!((&marker["format"], &marker["cluster"]), (&json!(1), &json!(cluster_id)));
@@ -66,7 +67,10 @@ fn a_prefix_that_another_cluster_has_marked_or_a_copy_keeps_marking_is_left_alon
     });
     assert_eq!(cluster.upload(b"a file").status, 503);
     assert!(
-        cluster.census()["bucket"]["error"].as_str().unwrap().contains("names another cluster")
+        cluster.replica_report()["bucket"]["error"]
+            .as_str()
+            .unwrap()
+            .contains("names another cluster")
     );
     assert_eq!(cluster.in_bucket(), [stranger.clone()].into());
 
@@ -83,9 +87,9 @@ fn a_leader_that_was_frozen_takes_its_successor_for_no_copy() {
     let path = format!("{}/zkpnet.json", cluster.cluster_id());
     for _ in 0..4 {
         let name = &cluster.leader().name;
-        let number = cluster.places.iter().position(|place| place.name == *name).unwrap();
-        let (leader, marker) =
-            (cluster.coordinators[number].as_ref().unwrap(), cluster.s3.read(&path));
+        let number = cluster.hosts.iter().position(|host| host.name == *name).unwrap();
+        let leader = cluster.coordinators[number].as_ref().unwrap();
+        let marker = cluster.s3.read(&path);
         leader.signal("STOP");
         poll_until("the successor's stamp", || (cluster.s3.read(&path) != marker).then_some(()));
         leader.signal("CONT");

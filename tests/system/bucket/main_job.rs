@@ -11,9 +11,11 @@ use zkpnet_test_support::{poll_until, said_with};
 #[ignore = "needs SeaweedFS"]
 fn the_main_job_passes_and_only_the_leader_and_the_bucket_get_the_files() {
     let cluster = BucketCluster::start(3, |_, usual| usual);
-    let (_gateway, gateway) = cluster.lab.gateway(&cluster.places, &[]);
+    let (_gateway, gateway) = cluster.lab.gateway(&cluster.hosts, &[]);
     let (worker, pages) = cluster.worker("worker-1", &[]);
-    poll_until("the gateway", || gateway.get("/readyz").ok().filter(|it| it.status == 200));
+    poll_until("the gateway", || {
+        gateway.get("/readyz").ok().filter(|response| response.status == 200)
+    });
     let token = std::fs::read_to_string(cluster.lab.path("token")).unwrap();
     let url = format!("http://{}", gateway.address());
     acceptance::main_job(&Service { url, api_key: Some(token.trim().to_owned()), ca_file: None });
@@ -44,13 +46,13 @@ fn what_the_leader_has_acknowledged_survives_the_loss_of_its_disk() {
     said_with(0, &choose.bounded_output().unwrap());
     let task = cluster.submit(LARGE);
     let leader = cluster.leader().name.clone();
-    let leader = cluster.places.iter().position(|place| place.name == leader).unwrap();
+    let leader = cluster.hosts.iter().position(|host| host.name == leader).unwrap();
     cluster.coordinators[leader] = None;
-    let lost = cluster.places.remove(leader);
+    let lost = cluster.hosts.remove(leader);
     let input = cluster
         .in_bucket()
         .into_iter()
-        .filter(|file| cluster.places.iter().all(|it| !on_disk(it).contains(file)));
+        .filter(|file| cluster.hosts.iter().all(|node| !on_disk(node).contains(file)));
     assert!(input.count() > 0, "the followers have all files");
     std::fs::remove_dir_all(lost.data).unwrap();
 

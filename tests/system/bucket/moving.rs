@@ -7,9 +7,9 @@ use zkpnet_test_support::{LIMIT, poll_until};
 /// Restarts each coordinator with these settings, as `docs/buckets.md` says. Submits a task after
 /// each step.
 fn roll(cluster: &mut BucketCluster, settings: &Settings, tasks: &mut Vec<String>) {
-    for number in 0..cluster.places.len() {
+    for number in 0..cluster.hosts.len() {
         cluster.restart(number, settings);
-        cluster.lab.ready(&cluster.places[number]);
+        cluster.lab.ready(&cluster.hosts[number]);
         cluster.until_healthy();
         tasks.push(cluster.submit(LARGE));
     }
@@ -50,13 +50,13 @@ fn a_member_without_the_bucket_gets_every_file_from_the_others() {
     cluster.until_disks_are_empty();
     let all = cluster.in_bucket();
 
-    let new = cluster.lab.place("coordinator-2", "joined");
-    let joins = zkpnet_test_support::lab::Entrance::Joins(&cluster.places[0]);
+    let new = cluster.lab.host("coordinator-2", "joined");
+    let joins = zkpnet_test_support::lab::JoinMode::Joins(&cluster.hosts[0]);
     let _joined = cluster.lab.coordinator(&new, &joins);
     poll_until("its files", || (on_disk(&new) == all).then_some(()));
-    cluster.places.push(new);
+    cluster.hosts.push(new);
     cluster.until_healthy();
-    let unused = cluster.census()["bucket"]["unused"].take();
+    let unused = cluster.replica_report()["bucket"]["unused"].take();
     assert_eq!(unused, "coordinator-2 has no bucket.url, or leaves it");
     cluster.s3.kill();
     let _worker = cluster.worker("worker-1", &[]);

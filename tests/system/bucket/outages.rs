@@ -4,11 +4,11 @@ use crate::bucket::cluster::{BucketCluster, LARGE, digest, read_from_bucket, wit
 use crate::bucket::relay::{Relay, Way};
 use zkpnet_test_support::{Response, metric, poll_until, said, said_with};
 
-fn is_refused_for_the_outage(answer: &Response) {
-    assert_eq!(answer.status, 503, "{answer:?}");
-    assert!(answer.header("retry-after").is_some(), "{answer:?}");
-    assert!(answer.text.contains("the cluster's bucket is unavailable"), "{answer:?}");
-    assert!(!answer.text.contains("127.0.0.1"), "{answer:?}");
+fn is_refused_for_the_outage(response: &Response) {
+    assert_eq!(response.status, 503, "{response:?}");
+    assert!(response.header("retry-after").is_some(), "{response:?}");
+    assert!(response.text.contains("the cluster's bucket is unavailable"), "{response:?}");
+    assert!(!response.text.contains("127.0.0.1"), "{response:?}");
 }
 
 #[test]
@@ -31,8 +31,11 @@ fn an_outage_refuses_new_files_and_nothing_counts_as_lost() {
     poll_until("the worker to miss a file", || {
         worker.said().contains("cannot be fetched").then_some(())
     });
-    let census = said_with(1, &cluster.operate(&["files"]));
-    assert!(census.contains("is unavailable") && !census.contains("NO reachable"), "{census}");
+    let replica_report = said_with(1, &cluster.operate(&["files"]));
+    assert!(
+        replica_report.contains("is unavailable") && !replica_report.contains("NO reachable"),
+        "{replica_report}"
+    );
     let accepted = cluster.operate(&["files", "--accept-loss", "--yes"]);
     assert!(!accepted.status.success(), "{}", said(&accepted));
     let out = cluster.lab.path("backup").display().to_string();
@@ -116,14 +119,20 @@ fn a_download_that_is_cut_off_uses_no_attempt() {
 fn a_server_that_has_lost_its_data_counts_as_down_until_an_operator_says_otherwise() {
     let cluster = BucketCluster::start(1, |_, usual| usual);
     cluster.add_circuit();
-    let (files, marker) = (cluster.in_bucket(), format!("{}/zkpnet.json", cluster.cluster_id()));
+    let files = cluster.in_bucket();
+    let marker = format!("{}/zkpnet.json", cluster.cluster_id());
     cluster.s3.delete(&marker);
     let has_finding =
         || cluster.leader().client().get("/health").unwrap().text.contains("\"bucket\"");
     poll_until("the finding", || has_finding().then_some(()));
     files.iter().for_each(|file| cluster.s3.delete(&cluster.object(file)));
     is_refused_for_the_outage(&cluster.send(LARGE));
-    assert!(cluster.census()["bucket"]["error"].as_str().unwrap().contains("there is no marker"));
+    assert!(
+        cluster.replica_report()["bucket"]["error"]
+            .as_str()
+            .unwrap()
+            .contains("there is no marker")
+    );
     assert_eq!(cluster.in_bucket(), [].into());
 
     cluster.s3.write(&marker, b"");

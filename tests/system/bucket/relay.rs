@@ -31,7 +31,7 @@ impl Relay {
         std::thread::spawn(move || {
             for client in listener.incoming().flatten() {
                 let Ok(server) = TcpStream::connect(&server) else { continue };
-                let copies = [&client, &server].map(|it| it.try_clone().unwrap());
+                let copies = [&client, &server].map(|stream| stream.try_clone().unwrap());
                 for (way, ends) in [(Way::ToServer, copies), (Way::FromServer, [server, client])] {
                     let budgets = Arc::clone(&shared);
                     std::thread::spawn(move || pass(ends, &budgets[way as usize]));
@@ -57,15 +57,15 @@ impl Relay {
 }
 
 fn pass([mut from, mut to]: [TcpStream; 2], budget: &AtomicI64) {
-    let mut piece = vec![0; 64 << 10];
-    while let Ok(length @ 1..) = from.read(&mut piece) {
+    let mut chunk = vec![0; 64 << 10];
+    while let Ok(length @ 1..) = from.read(&mut chunk) {
         if budget.fetch_sub(length as i64, Ordering::SeqCst) < length as i64 {
             while budget.load(Ordering::SeqCst) < 0 {
                 std::thread::sleep(Duration::from_millis(10));
             }
             break;
         }
-        if to.write_all(&piece[..length]).is_err() {
+        if to.write_all(&chunk[..length]).is_err() {
             break;
         }
     }

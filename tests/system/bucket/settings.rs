@@ -72,8 +72,8 @@ fn a_leader_that_alone_cannot_use_the_bucket_hands_over() {
     poll_until("it to lead and to hand over", || {
         let has_handed_over =
             cluster.log(0).contains("cannot use the bucket: another member leads");
-        if !has_handed_over && cluster.leader().name != cluster.places[0].name {
-            cluster.operate(&["transfer-leader", &cluster.places[0].name]);
+        if !has_handed_over && cluster.leader().name != cluster.hosts[0].name {
+            cluster.operate(&["transfer-leader", &cluster.hosts[0].name]);
         }
         has_handed_over.then_some(())
     });

@@ -27,7 +27,8 @@ fn command(program: impl AsRef<Path>, folder: &Path) -> Command {
 
 /// Installs the clients from what a user gives to pip and to npm, and does the main job with both.
 fn main_job(for_pip: &str, for_npm: &str) {
-    let (data, project) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let data = tempfile::tempdir().unwrap();
+    let project = tempfile::tempdir().unwrap();
     let project = project.path();
     let mut pip = command(python(), project);
     pip.args(["-m", "pip", "install", "--quiet", "--disable-pip-version-check", "--no-cache-dir"]);

@@ -36,9 +36,9 @@ fn node(folder: &Path) -> (DevNode, [(&'static str, String); 3]) {
     let keys = ["read", "prove", "admin"].map(|role| {
         let body = json!({"name": "a test", "role": role});
         let headers = [("authorization", bearer.as_str())];
-        let answer = node.client.post("/api/v1/keys", &headers, &body).unwrap();
-        assert_eq!(answer.status, 201, "{}", answer.text);
-        (role, answer.body["key"].as_str().unwrap().to_owned())
+        let response = node.client.post("/api/v1/keys", &headers, &body).unwrap();
+        assert_eq!(response.status, 201, "{}", response.text);
+        (role, response.body["key"].as_str().unwrap().to_owned())
     });
     (node, keys)
 }
@@ -58,7 +58,8 @@ fn add_age_check(node: &DevNode, key: &str) -> PathBuf {
 #[test]
 #[ignore = "needs Python and Node.js"]
 fn the_api_answers_as_its_description_says() {
-    let (folder, reports) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let folder = tempfile::tempdir().unwrap();
+    let reports = tempfile::tempdir().unwrap();
     let (node, keys) = node(folder.path());
     let mut failed = Vec::new();
     // The last role may do all that the others may.

@@ -23,7 +23,8 @@ fn install(folder: &Path) {
     pip.args(["--no-index", "--no-build-isolation", "--target"]).arg(folder.join("python"));
     succeeded(pip.arg(root().join("clients/python")));
 
-    let (source, package) = (root().join("clients/js"), folder.join("node_modules/zkpnet"));
+    let source = root().join("clients/js");
+    let package = folder.join("node_modules/zkpnet");
     fs::create_dir_all(&package).unwrap();
     let manifest = fs::read_to_string(source.join("package.json")).unwrap();
     let manifest: Value = serde_json::from_str(&manifest).unwrap();
@@ -85,8 +86,8 @@ fn our_javascript_client_agrees_with_the_table_of_claims() {
 fn a_git_url_gives_the_same_javascript_package() {
     let read = |path: &str| fs::read_to_string(root().join(path)).unwrap();
     let [outer, inner] = ["package.json", "clients/js/package.json"].map(read);
-    let [outer, inner]: [Value; 2] =
-        [outer.replace("./clients/js/", "./"), inner].map(|it| serde_json::from_str(&it).unwrap());
+    let [outer, inner]: [Value; 2] = [outer.replace("./clients/js/", "./"), inner]
+        .map(|json| serde_json::from_str(&json).unwrap());
     for field in ["name", "version", "license", "exports", "types", "engines", "dependencies"] {
         assert_eq!(outer[field], inner[field], "{field}");
     }
@@ -96,7 +97,8 @@ fn a_git_url_gives_the_same_javascript_package() {
 #[test]
 #[ignore = "needs Python and Node.js"]
 fn our_clients_take_what_new_users_give_them() {
-    let (data, folder) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let data = tempfile::tempdir().unwrap();
+    let folder = tempfile::tempdir().unwrap();
     let (node, [_, _, (_, key)]) = node(data.path());
     let settings = [("ZKPNET_SERVER", url(&node.client)), ("ZKPNET_API_KEY", key.clone())];
     let run = |line: &str| {
@@ -126,7 +128,8 @@ fn our_clients_take_what_new_users_give_them() {
 #[test]
 #[ignore = "needs Python and Node.js"]
 fn our_clients_prove_each_task_once_although_answers_are_lost() {
-    let (data, folder) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let data = tempfile::tempdir().unwrap();
+    let folder = tempfile::tempdir().unwrap();
     let (node, [_, _, (_, key)]) = node(data.path());
     add_age_check(&node, &key);
     install(folder.path());

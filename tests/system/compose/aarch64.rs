@@ -2,7 +2,7 @@
 //! script that runs it in an emulator. `scripts/aarch64.sh` makes that, and runs these tests.
 
 use crate::acceptance::{CANARY, Service, main_job};
-use crate::compose::support::lab::{Entrance, Lab, Place};
+use crate::compose::support::lab::{Host, JoinMode, Lab};
 use crate::compose::support::{succeeded, without_settings, zkpnet};
 use std::process::Command;
 
@@ -17,9 +17,9 @@ fn long_leases() -> Vec<(&'static str, String)> {
     vec![("ZKPNET_TASKS__LEASE_DURATION", "30s".to_owned())]
 }
 
-fn service(lab: &Lab, place: &Place) -> Service {
+fn service(lab: &Lab, host: &Host) -> Service {
     let token = std::fs::read_to_string(lab.path("token")).unwrap();
-    Service { url: place.server(), api_key: Some(token.trim().to_owned()), ca_file: None }
+    Service { url: host.server(), api_key: Some(token.trim().to_owned()), ca_file: None }
 }
 
 #[test]
@@ -29,15 +29,15 @@ fn with_aarch64_a_coordinator_and_a_worker_do_the_main_job() {
     assert!(version.contains("portable     yes\nprover uses  no vector instr"), "{version}");
 
     let lab = Lab::new();
-    let places = lab.places(1, "data");
-    let founds = Entrance::Founds(&places);
-    let coordinator = lab.coordinator_of(emulated(), &places[0], &founds, &long_leases());
+    let hosts = lab.hosts(1, "data");
+    let founds = JoinMode::Founds(&hosts);
+    let coordinator = lab.coordinator_of(emulated(), &hosts[0], &founds, &long_leases());
     // A configuration for x86-64 must work unchanged.
     let for_x86 = ("ZKPNET_PROVER__INSTRUCTIONS", "avx2".to_owned());
     let settings = [for_x86, ("ZKPNET_ARM__NEON", "true".to_owned())];
-    let (worker, _) = lab.worker_of(emulated(), "worker-1", &places, &settings);
-    lab.ready(&places[0]);
-    main_job(&service(&lab, &places[0]));
+    let (worker, _) = lab.worker_of(emulated(), "worker-1", &hosts, &settings);
+    lab.ready(&hosts[0]);
+    main_job(&service(&lab, &hosts[0]));
     assert!(worker.said().contains("NEON") && !worker.said().contains("wrong results"));
     for process in [worker, coordinator] {
         assert!(!process.said().contains(CANARY), "an input is in the log");
@@ -49,28 +49,28 @@ fn with_aarch64_a_coordinator_and_a_worker_do_the_main_job() {
 #[ignore = "needs scripts/aarch64.sh"]
 fn with_aarch64_a_member_agrees_with_others_and_a_worker_takes_over_the_folder_of_another() {
     let lab = Lab::new();
-    let places = lab.places(3, "data");
+    let hosts = lab.hosts(3, "data");
     // The first member leads, because the others wait too long to stand for election.
     let mut patient = long_leases();
     patient.push(("ZKPNET_RAFT__ELECTION_TIMEOUT_MIN", "30s".to_owned()));
     patient.push(("ZKPNET_RAFT__ELECTION_TIMEOUT_MAX", "60s".to_owned()));
     let _coordinators = [
-        lab.coordinator_with(&places[0], &Entrance::Founds(&places[..1]), &long_leases()),
-        lab.coordinator_with(&places[1], &Entrance::Joins(&places[0]), &patient),
-        lab.coordinator_of(emulated(), &places[2], &Entrance::Joins(&places[0]), &patient),
+        lab.coordinator_with(&hosts[0], &JoinMode::Founds(&hosts[..1]), &long_leases()),
+        lab.coordinator_with(&hosts[1], &JoinMode::Joins(&hosts[0]), &patient),
+        lab.coordinator_of(emulated(), &hosts[2], &JoinMode::Joins(&hosts[0]), &patient),
     ];
-    lab.has_three_voters(&places[0]);
+    lab.has_three_voters(&hosts[0]);
 
     let folder = lab.path("worker");
     let settings = [("ZKPNET_STORAGE__DATA_DIR", folder.display().to_string())];
     for (program, generators) in [(zkpnet(), 1), (emulated(), 2)] {
-        let (worker, _) = lab.worker_of(program, "worker-1", &places, &settings);
-        main_job(&service(&lab, &places[0]));
+        let (worker, _) = lab.worker_of(program, "worker-1", &hosts, &settings);
+        main_job(&service(&lab, &hosts[0]));
         worker.stop();
         // Each architecture compiles the generator for itself, and leaves the other's code alone.
         let files = std::fs::read_dir(folder.join("generator-cache")).unwrap().flatten();
         let files = files.filter(|file| file.file_name() != ".gitignore");
         assert_eq!(files.filter(|file| file.file_name() != "secret").count(), generators);
     }
-    lab.has_three_voters(&places[0]);
+    lab.has_three_voters(&hosts[0]);
 }

@@ -8,6 +8,7 @@
 mod aarch64;
 mod dev;
 mod image;
+mod maintenance;
 mod monitoring;
 mod package;
 mod project;
@@ -16,6 +17,5 @@ mod quickstart;
 mod shell;
 mod single;
 mod systemd;
-mod upkeep;
 
 use zkpnet_test_support as support;

@@ -3,9 +3,9 @@
 //! tested elsewhere.
 
 use crate::acceptance::{Service, main_job};
+use crate::compose::maintenance::{PORTS, proved, submit};
 use crate::compose::project::{Project, healthy, service};
 use crate::compose::shell::{json, line, poll_until};
-use crate::compose::upkeep::{PORTS, proved, submit};
 
 const FILE: &str = "compose.cluster.yml";
 

@@ -10,7 +10,8 @@ fn published(file: &str, variable: &str) -> (Vec<u16>, Vec<u16>) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("docker").join(file);
     let text = std::fs::read_to_string(path).unwrap();
     let at = format!("\"${{{variable}:-127.0.0.1}}:");
-    let (mut here, mut elsewhere) = (Vec::new(), Vec::new());
+    let mut here = Vec::new();
+    let mut elsewhere = Vec::new();
     for mapping in text.match_indices("\"${ZKP_").map(|(start, _)| &text[start..]) {
         let ports = mapping.split_once("}:").unwrap().1;
         // The database's port is itself a variable.

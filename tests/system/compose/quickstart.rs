@@ -1,9 +1,9 @@
 //! A new user's first hour: one coordinator without a container, then the cluster of containers.
 
+use crate::compose::maintenance::{PORTS, one_leader, proved, raft};
 use crate::compose::project::{Project, healthy};
 use crate::compose::shell::{line, poll_until};
 use crate::compose::support::{Client, Process, Response, metric, zkpnet};
-use crate::compose::upkeep::{PORTS, one_leader, proved, raft};
 use serde_json::{Value, json};
 
 const FILE: &str = "compose.cluster.yml";
@@ -16,16 +16,16 @@ const LEAVES: [&str; 2] = [
 /// The root of [`LEAVES`], as another implementation computes it (tests/fixtures/merkle).
 const ROOT: &str = "0x5b771c5b9cbcd829df4beff1124104d2b6f05906cb798475c0662658ddc68d18";
 
-fn coordinator(place: u16) -> Client {
-    Client::new(&format!("127.0.0.1:{}", 8090 + place))
+fn coordinator(position: u16) -> Client {
+    Client::new(&format!("127.0.0.1:{}", 8090 + position))
 }
 
-fn health(place: u16) -> Option<Value> {
-    coordinator(place).get("/health").ok().map(|answer| answer.body)
+fn health(position: u16) -> Option<Value> {
+    coordinator(position).get("/health").ok().map(|response| response.body)
 }
 
-fn metrics(place: u16) -> String {
-    coordinator(place).get("/metrics").unwrap().text
+fn metrics(position: u16) -> String {
+    coordinator(position).get("/metrics").unwrap().text
 }
 
 /// Submits a tree to the gateway. Returns `None` if the gateway does not answer.
@@ -36,7 +36,7 @@ fn submit(leaves: &[&str]) -> Option<Response> {
 
 /// Repeats a submission while the gateway starts or looks for the leader.
 fn submit_until_decided(leaves: &[&str]) -> Response {
-    poll_until("the gateway to decide", || submit(leaves).filter(|answer| answer.status != 503))
+    poll_until("the gateway to decide", || submit(leaves).filter(|response| response.status != 503))
 }
 
 #[test]
@@ -82,10 +82,10 @@ fn one_coordinator_leads_beside_a_database(project: &Project) {
 
 fn a_stopped_leader_is_replaced_and_returns_as_a_follower(project: &Project) {
     let leader = one_leader(project, &ALL);
-    let place = leader.strip_prefix("coordinator-").unwrap().parse::<u16>().unwrap() - 1;
+    let position = leader.strip_prefix("coordinator-").unwrap().parse::<u16>().unwrap() - 1;
     project.compose(FILE, &["stop", &leader]);
-    assert_eq!(raft(project, place), None, "the leader was not stopped");
-    let others: Vec<u16> = ALL.into_iter().filter(|other| *other != place).collect();
+    assert_eq!(raft(project, position), None, "the leader was not stopped");
+    let others: Vec<u16> = ALL.into_iter().filter(|other| *other != position).collect();
     one_leader(project, &others);
 
     let refused = submit_until_decided(&["0x123..."]);
@@ -101,12 +101,13 @@ fn a_task_is_proved_and_all_coordinators_count_the_workers(project: &Project) {
     let task = proved(project, id);
     assert_eq!((&task["task_id"], &task["merkle_root"]), (&json!(id), &json!(ROOT)));
     poll_until("all coordinators to see the same two workers", || {
-        let workers = ALL.map(|place| health(place).map(|mut health| health["workers"].take()));
+        let workers =
+            ALL.map(|position| health(position).map(|mut health| health["workers"].take()));
         let first = workers[0].as_ref()?;
         (first["active"] == 2 && workers.iter().all(|other| *other == workers[0])).then_some(())
     });
     poll_until("exactly one scheduler to run", || {
-        let enabled = ALL.map(|place| metric(&metrics(place), "zkpnet_scheduler_enabled"));
+        let enabled = ALL.map(|position| metric(&metrics(position), "zkpnet_scheduler_enabled"));
         (enabled.iter().sum::<u64>() == 1).then_some(())
     });
 }
@@ -117,8 +118,8 @@ fn a_hundred_tasks_at_once_are_assigned_and_proved() {
     std::thread::scope(|scope| {
         for number in 1..=100 {
             scope.spawn(move || {
-                let answer = submit(&[&format!("0x{number}{number}{number}")]).unwrap();
-                assert!(answer.body["task_id"].is_string(), "{answer:?}");
+                let response = submit(&[&format!("0x{number}{number}{number}")]).unwrap();
+                assert!(response.body["task_id"].is_string(), "{response:?}");
             });
         }
     });

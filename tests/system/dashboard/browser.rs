@@ -44,7 +44,8 @@ impl Browser {
         command.arg(format!("--user-data-dir={}", profile.path().display()));
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
         let mut process = command.spawn().unwrap();
-        let (input, output) = (process.stdin.take().unwrap(), process.stdout.take().unwrap());
+        let input = process.stdin.take().unwrap();
+        let output = process.stdout.take().unwrap();
         let (sender, messages) = channel();
         std::thread::spawn(move || {
             for message in BufReader::new(output).split(END) {
@@ -54,7 +55,9 @@ impl Browser {
                 }
             }
         });
-        let (session, latest, events) = (None, 0, Vec::new());
+        let session = None;
+        let latest = 0;
+        let events = Vec::new();
         let mut browser =
             Self { process, input, messages, session, latest, events, _profile: profile };
         let target = browser.call("Target.createTarget", json!({"url": "about:blank"}));
@@ -142,7 +145,7 @@ impl Browser {
     /// Waits until the page has an element with this text in it. The page may load meanwhile.
     pub(crate) fn until_says(&mut self, selector: &str, text: &str) {
         poll_until(&format!("{selector} to say {text:?}"), || {
-            self.texts(selector).iter().any(|it| it.contains(text)).then_some(())
+            self.texts(selector).iter().any(|shown| shown.contains(text)).then_some(())
         });
     }
 
@@ -170,13 +173,14 @@ impl Browser {
     /// What a person sees in the console: errors, warnings and texts of scripts.
     pub(crate) fn console(&self) -> Vec<&Value> {
         let methods = ["Log.entryAdded", "Runtime.consoleAPICalled", "Runtime.exceptionThrown"];
-        let is_it = |event: &&Value| methods.iter().any(|method| event["method"] == *method);
-        self.events.iter().filter(is_it).collect()
+        let is_wanted = |event: &&Value| methods.iter().any(|method| event["method"] == *method);
+        self.events.iter().filter(is_wanted).collect()
     }
 
     /// The addresses that the pages have requested.
     pub(crate) fn requested(&self) -> Vec<&str> {
-        let sent = self.events.iter().filter(|it| it["method"] == "Network.requestWillBeSent");
+        let sent =
+            self.events.iter().filter(|event| event["method"] == "Network.requestWillBeSent");
         sent.filter_map(|event| event["params"]["request"]["url"].as_str()).collect()
     }
 }

@@ -41,7 +41,8 @@ fn expected_signals() -> Vec<String> {
 fn files_of_several_choices_make_a_circuit_that_takes_the_documented_inputs() {
     let folder = tempfile::tempdir().unwrap();
     let node = DevNode::start(folder.path(), &[]);
-    let (client, mut browser) = (&node.client, Browser::start());
+    let client = &node.client;
+    let mut browser = Browser::start();
     let first = age_check(&["circuit.r1cs", "circuit.sym", "circuit.zkey", "circuit.wtns"]);
     choose(&mut browser, client, "age-check", &[first]);
     browser.until_says("#add .said", "circuit.wtns is not needed.");
@@ -94,7 +95,8 @@ fn files_of_several_choices_make_a_circuit_that_takes_the_documented_inputs() {
 fn a_key_alone_is_a_circuit_that_can_be_replaced_and_removed() {
     let folder = tempfile::tempdir().unwrap();
     let node = DevNode::start(folder.path(), &[]);
-    let (client, mut browser) = (&node.client, Browser::start());
+    let client = &node.client;
+    let mut browser = Browser::start();
     choose(&mut browser, client, "age", &[age_check(&["own.wasm"])]);
     browser.click("#add button.main");
     browser.until_says("#add .said", "Choose a .zkey or an .r1cs.");
@@ -139,7 +141,8 @@ fn a_key_alone_is_a_circuit_that_can_be_replaced_and_removed() {
 fn membership_takes_all_members_or_the_path_of_one() {
     let folder = tempfile::tempdir().unwrap();
     let node = DevNode::start(&folder.path().join("data"), &[]);
-    let (client, mut browser) = (&node.client, Browser::start());
+    let client = &node.client;
+    let mut browser = Browser::start();
     let merkle = |arguments: &[&str]| -> Value {
         let mut command = zkpnet();
         command.current_dir(folder.path()).arg("merkle").args(arguments);
@@ -149,11 +152,11 @@ fn membership_takes_all_members_or_the_path_of_one() {
     let [secret, leaf] = ["secret", "leaf"].map(|name| member[name].as_str().unwrap());
     let members = format!("0x1234\n{leaf}\n0x5678\n");
     std::fs::write(folder.path().join("members.txt"), &members).unwrap();
-    let place = merkle(&["root", "members.txt", "--index", "1"]);
-    let path = place["path"].to_string();
+    let position = merkle(&["root", "members.txt", "--index", "1"]);
+    let path = position["path"].to_string();
 
     let all = [("[data-input=members]", members.as_str())];
-    let root = ("[data-input=root]", place["root"].as_str().unwrap());
+    let root = ("[data-input=root]", position["root"].as_str().unwrap());
     let one = [("[data-input=path]", path.as_str()), ("[data-input=index]", "1"), root];
     for fields in [&all[..], &one[..]] {
         browser.open(&url(client, "/circuits/membership"));
@@ -163,6 +166,6 @@ fn membership_takes_all_members_or_the_path_of_one() {
         browser.click("#try button");
         // The signals are known before the proof is.
         browser.until_says("#signals dt", "root");
-        assert_eq!(json!(browser.texts("#signals code")[1]), place["root"]);
+        assert_eq!(json!(browser.texts("#signals code")[1]), position["root"]);
     }
 }

@@ -24,7 +24,8 @@ fn until(browser: &mut Browser, condition: &str) {
 #[test]
 #[ignore = "needs Chromium"]
 fn an_event_source_works_with_the_login_of_its_own_origin_and_outlasts_an_outage() {
-    let (lab, port) = (Lab::new(), free_port().to_string());
+    let lab = Lab::new();
+    let port = free_port().to_string();
     let settings = [
         ("ZKPNET_AUTH__REQUIRED", "true"),
         ("ZKPNET_HTTP__PORT", port.as_str()),
@@ -45,7 +46,9 @@ fn an_event_source_works_with_the_login_of_its_own_origin_and_outlasts_an_outage
         ("ZKPNET_HTTP__ALLOWED_HOSTS", PLAIN_HOST.to_owned()),
     ];
     let (_gateway, client) = lab.gateway(&[], &gateway_settings);
-    poll_until("the gateway", || client.get("/readyz").ok().filter(|it| it.status == 200));
+    poll_until("the gateway", || {
+        client.get("/readyz").ok().filter(|response| response.status == 200)
+    });
     let own = format!("http://{}", client.address().replace("127.0.0.1", PLAIN_HOST));
     let events = format!("{own}/api/v1/events");
 
@@ -67,7 +70,8 @@ fn an_event_source_works_with_the_login_of_its_own_origin_and_outlasts_an_outage
     until(&mut browser, "opened > 0");
     // A task from before the stream is back has no event if the node has forgotten its changes.
     let hears_a_new_task = |browser: &mut Browser, node: &DevNode| {
-        let (tree, mut tasks) = (json!({"leaves": ["0x1"], "leaf_index": 0}), Vec::new());
+        let tree = json!({"leaves": ["0x1"], "leaf_index": 0});
+        let mut tasks = Vec::new();
         poll_every(Duration::from_millis(500), "an event", || {
             let heard = browser.value("heard");
             if tasks.iter().any(|task: &String| heard.as_str().unwrap().contains(task)) {

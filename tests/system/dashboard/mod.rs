@@ -9,7 +9,7 @@ mod tasks;
 use browser::Browser;
 use serde_json::{Value, json};
 use std::path::Path;
-use zkpnet_test_support::lab::{Entrance, Lab, proved, submit_until_taken};
+use zkpnet_test_support::lab::{JoinMode, Lab, proved, submit_until_taken};
 use zkpnet_test_support::{Client, DevNode, poll_until};
 
 fn url(client: &Client, path: &str) -> String {
@@ -40,7 +40,8 @@ fn submit(client: &Client, order: u32) -> String {
 fn the_pages_show_what_the_api_says_and_load_nothing_from_elsewhere() {
     let folder = tempfile::tempdir().unwrap();
     let node = DevNode::start(folder.path(), &[]);
-    let (client, mut browser) = (&node.client, Browser::start());
+    let client = &node.client;
+    let mut browser = Browser::start();
     let tasks: Vec<String> = (4711..4714).map(|order| submit(client, order)).collect();
     tasks.iter().for_each(|task| drop(proved(client, task)));
 
@@ -67,7 +68,7 @@ fn the_pages_show_what_the_api_says_and_load_nothing_from_elsewhere() {
     let task = get(client, &format!("/api/v1/tasks/{}", tasks[1]));
     let exported = get(client, &format!("/api/v1/tasks/{}/proof", tasks[1]));
     let root = [&exported["public_signals"][0], &task["merkle_root"]];
-    assert_eq!(browser.texts("#signals code"), root.map(|it| it.as_str().unwrap()));
+    assert_eq!(browser.texts("#signals code"), root.map(|value| value.as_str().unwrap()));
     browser.click("[data-do=verify]");
     browser.until_says("#said", "The proof is valid");
     let files = "[...document.querySelectorAll('.files a')]";
@@ -99,10 +100,12 @@ fn the_pages_show_what_the_api_says_and_load_nothing_from_elsewhere() {
 fn people_cancel_open_tasks_alone_and_can_correct_a_search() {
     let folder = tempfile::tempdir().unwrap();
     let node = DevNode::start(folder.path(), &[]);
-    let (client, mut browser) = (&node.client, Browser::start());
+    let client = &node.client;
+    let mut browser = Browser::start();
     proved(client, &submit(client, 1));
     // Without workers, the next tasks stay open.
-    let (json, quota) = ([("content-type", "application/json")], br#"{"running_tasks_max": 0}"#);
+    let json = [("content-type", "application/json")];
+    let quota = br#"{"running_tasks_max": 0}"#;
     let limited = client.send("PUT", "/api/v1/tenants/default", &json, quota).unwrap();
     assert_eq!(limited.status, 200, "{}", limited.text);
     (2..4).for_each(|order| drop(submit(client, order)));
@@ -144,7 +147,8 @@ fn locked(folder: &Path) -> (DevNode, String) {
 fn a_person_logs_in_with_an_api_key_and_is_out_when_it_is_revoked() {
     let folder = tempfile::tempdir().unwrap();
     let (node, operator) = locked(folder.path());
-    let (client, mut browser) = (&node.client, Browser::start());
+    let client = &node.client;
+    let mut browser = Browser::start();
     let headers = [("authorization", operator.as_str())];
     let key = json!({"name": "dashboard", "role": "read"});
     let key = client.post("/api/v1/keys", &headers, &key).unwrap().body;
@@ -177,23 +181,23 @@ fn a_person_logs_in_with_an_api_key_and_is_out_when_it_is_revoked() {
 #[ignore = "needs Chromium"]
 fn the_gateways_page_shows_a_failover() {
     let lab = Lab::new();
-    let places = lab.places(3, "data");
-    let start = |place| lab.coordinator(place, &Entrance::Founds(&places));
-    let mut processes: Vec<_> = places.iter().map(|place| Some(start(place))).collect();
-    lab.has_three_voters(&places[0]);
-    let _worker = lab.worker(&places);
-    let (_gateway, client) = lab.gateway(&places, &[]);
+    let hosts = lab.hosts(3, "data");
+    let start = |host| lab.coordinator(host, &JoinMode::Founds(&hosts));
+    let mut processes: Vec<_> = hosts.iter().map(|host| Some(start(host))).collect();
+    lab.has_three_voters(&hosts[0]);
+    let _worker = lab.worker(&hosts);
+    let (_gateway, client) = lab.gateway(&hosts, &[]);
     proved(&client, &submit_until_taken(&client, 1));
 
     let mut browser = Browser::start();
     browser.open(&url(&client, "/"));
     browser.until_says("#last", "3 members");
-    let place = poll_until("the page to name a leader", || {
+    let host = poll_until("the page to name a leader", || {
         let named = browser.texts("#last b");
-        places.iter().position(|place| named.first().is_some_and(|name| *name == place.name))
+        hosts.iter().position(|host| named.first().is_some_and(|name| *name == host.name))
     });
-    let leader = places[place].name.clone();
-    drop(processes[place].take());
+    let leader = hosts[host].name.clone();
+    drop(processes[host].take());
     poll_until("the page to name another leader", || {
         let now = browser.texts("#last b");
         now.first()

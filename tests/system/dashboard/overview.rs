@@ -48,7 +48,8 @@ fn page(client: &Client, key: Option<&str>, path: &str) -> String {
 fn each_circuit_has_its_own_times_with_axes_and_ranges_and_no_script_is_needed() {
     let folder = tempfile::tempdir().unwrap();
     let node = DevNode::start(folder.path(), &[]);
-    let (client, mut browser) = (&node.client, Browser::start());
+    let client = &node.client;
+    let mut browser = Browser::start();
     let long = "z".repeat(50);
     for name in ["vote", long.as_str()] {
         add(client, None, name);
@@ -151,7 +152,8 @@ fn the_overview_says_when_retention_has_deleted_tasks_of_its_range() {
 fn a_tenant_sees_only_its_own_circuits_and_times() {
     let folder = tempfile::tempdir().unwrap();
     let (node, operator) = locked(folder.path());
-    let (client, headers) = (&node.client, [("authorization", operator.as_str())]);
+    let client = &node.client;
+    let headers = [("authorization", operator.as_str())];
     let [red, blue] = ["red", "blue"].map(|tenant| {
         let added = client.post("/api/v1/tenants", &headers, &json!({"name": tenant})).unwrap();
         assert_eq!(added.status, 201, "{}", added.text);
@@ -159,7 +161,8 @@ fn a_tenant_sees_only_its_own_circuits_and_times() {
         let key = client.post("/api/v1/keys", &headers, &key).unwrap().body;
         key["key"].as_str().unwrap().to_owned()
     });
-    let (red, blue) = (Some(red.as_str()), Some(blue.as_str()));
+    let red = Some(red.as_str());
+    let blue = Some(blue.as_str());
     for (key, name) in [(red, "payroll"), (red, "vote"), (blue, "vote")] {
         add(client, key, name);
     }

@@ -26,7 +26,8 @@ fn found(browser: &mut Browser, client: &Client, text: &str) -> Vec<String> {
 fn times_add_up_and_the_search_takes_what_the_pages_show() {
     let folder = tempfile::tempdir().unwrap();
     let node = DevNode::start(folder.path(), &[]);
-    let (client, mut browser) = (&node.client, Browser::start());
+    let client = &node.client;
+    let mut browser = Browser::start();
     let id = submit(client, 4701);
     proved(client, &id);
     let task = get(client, &format!("/api/v1/tasks/{id}"));
@@ -49,7 +50,8 @@ fn times_add_up_and_the_search_takes_what_the_pages_show() {
     assert_eq!(times(&mut browser, "td.number"), [waiting, proving, total]);
 
     // More tasks than a scan reads at once. They stay in the queue.
-    let (json, quota) = ([("content-type", "application/json")], br#"{"running_tasks_max": 0}"#);
+    let json = [("content-type", "application/json")];
+    let quota = br#"{"running_tasks_max": 0}"#;
     assert_eq!(client.send("PUT", "/api/v1/tenants/default", &json, quota).unwrap().status, 200);
     let batch = uuid::Uuid::max().to_string();
     let task = |number: u32| {

@@ -19,9 +19,9 @@ fn shipped(file: &str) -> String {
 /// The value of the first series of a query's result.
 pub(crate) fn query(text: &str) -> Option<f64> {
     let request = ureq::get(format!("http://{PROMETHEUS}/api/v1/query")).query("query", text);
-    let mut answer = request.config().proxy(None).build().call().ok()?;
-    let answer: Value = answer.body_mut().read_json().ok()?;
-    answer["data"]["result"][0]["value"][1].as_str()?.parse().ok()
+    let mut response = request.config().proxy(None).build().call().ok()?;
+    let response: Value = response.body_mut().read_json().ok()?;
+    response["data"]["result"][0]["value"][1].as_str()?.parse().ok()
 }
 
 /// The adapter's queries: for the chart, and for the manifests.

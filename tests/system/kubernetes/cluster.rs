@@ -50,7 +50,8 @@ impl KubeCluster {
         let _turn = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
         let script = |path: &str| Command::new(repository().join(path));
         let own = (zkpnet().get_program().to_owned(), "test");
-        let released = std::env::var_os("ZKPNET_RELEASED").map(|it| (it, "test-released"));
+        let released =
+            std::env::var_os("ZKPNET_RELEASED").map(|program| (program, "test-released"));
         let images = [(VERSION, &own), (RELEASED, released.as_ref().unwrap_or(&own))];
         let images = images.map(|(tag, (program, built))| {
             succeeded(script("docker/ci/images.sh").arg("--binary").arg(program).arg(built));
@@ -62,10 +63,11 @@ impl KubeCluster {
             ]));
             image
         });
-        let (folder, mut node) =
-            (tempfile::tempdir().unwrap(), script("tests/system/kubernetes/node/start.sh"));
+        let folder = tempfile::tempdir().unwrap();
+        let mut node = script("tests/system/kubernetes/node/start.sh");
         node.arg(folder.path()).args(&images).stdin(Stdio::piped()).stdout(Stdio::piped());
-        let (mut node, mut line) = (node.spawn().unwrap(), String::new());
+        let mut node = node.spawn().unwrap();
+        let mut line = String::new();
         BufReader::new(node.stdout.as_mut().unwrap()).read_line(&mut line).unwrap();
         succeeded(Command::new("docker").arg("rmi").args(images));
         let process = line.trim().strip_prefix("ready ").expect("the node has not started");
@@ -91,7 +93,8 @@ impl KubeCluster {
 
     /// A script in the operator's shell.
     pub(crate) fn shell(&self, script: &str) -> Command {
-        let (mut shell, program) = (Command::new("timeout"), zkpnet());
+        let mut shell = Command::new("timeout");
+        let program = zkpnet();
         without_settings(&mut shell);
         let programs = Path::new(program.get_program()).parent().unwrap().display();
         let client = fs::read_to_string(self.path("client.env")).unwrap_or_default();
@@ -123,8 +126,11 @@ impl KubeCluster {
     /// Repeats a command that prints JSON until it succeeds.
     pub(crate) fn json(&self, script: &str) -> Value {
         until(script, || {
-            let output =
-                self.shell(script).bounded_output().ok().filter(|it| it.status.success())?;
+            let output = self
+                .shell(script)
+                .bounded_output()
+                .ok()
+                .filter(|output| output.status.success())?;
             serde_json::from_slice(&output.stdout).ok()
         })
     }

@@ -122,6 +122,6 @@ fn evicts_a_worker(cluster: &KubeCluster) {
     cluster.run(&format!("kubectl create --raw /api/v1/namespaces/zkpnet/pods/{worker}/eviction -f - <<< '{eviction}'"));
     assert_eq!(proved(cluster, &task)["worker_id"], worker);
     until("the worker to leave", || {
-        workers(cluster).iter().all(|it| it["worker_id"] != worker).then_some(())
+        workers(cluster).iter().all(|entry| entry["worker_id"] != worker).then_some(())
     });
 }

@@ -45,7 +45,8 @@ fn the_released_chart_is_upgraded_and_its_volumes_enlarged_with_kubernetes() {
     cluster.connect("https");
     let imported =
         || cluster.run("kubectl exec coordinator-0 -- env | sed -n 's/=info$//p' | sort");
-    let (identity, before) = (cluster.identity(), imported());
+    let identity = cluster.identity();
+    let before = imported();
     assert_eq!(before.lines().count(), 4, "{before}");
     traffic::during(cluster, || {
         cluster.run(&format!("{UPGRADE} --wait-for-jobs --set image.tag={VERSION}"));

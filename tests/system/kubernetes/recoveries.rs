@@ -39,7 +39,8 @@ fn a_reinstall_continues_or_names_why_it_cannot_with_kubernetes() {
     cluster.follow("### Start over");
 
     cluster.run(&format!("helm install {CHART} --set workers.replicas=0 --wait --wait-for-jobs"));
-    let (tasks, identity) = (first_tasks(cluster), cluster.identity());
+    let tasks = first_tasks(cluster);
+    let identity = cluster.identity();
     cluster.follow("### Reinstall");
     cluster.run("kubectl scale deployment/worker --replicas 1");
     cluster.assert_first_start_is_over();
@@ -54,7 +55,8 @@ fn a_backup_is_restored_after_a_renewal_and_the_loss_of_all_volumes_with_kuberne
     let cluster = &KubeCluster::start();
     let [back_up, restore] = blocks("### Backups");
     cluster.run(&format!("helm install {CHART} --set workers.replicas=0 --wait --wait-for-jobs"));
-    let (tasks, before) = (first_tasks(cluster), cluster.identity());
+    let tasks = first_tasks(cluster);
+    let before = cluster.identity();
     cluster.follow("### Renew the certificates");
     cluster.run(&back_up);
     cluster.step("all volumes are deleted");

@@ -26,14 +26,15 @@ pub(crate) fn objects(options: &[&str]) -> Value {
 
 /// Loads a workload's settings, and checks that its pod mounts their files.
 fn settings(objects: &Value, kind: &str, name: &str) -> Config {
-    let (role, file) = (name.split('-').next().unwrap(), tempfile::NamedTempFile::new().unwrap());
+    let role = name.split('-').next().unwrap();
+    let file = tempfile::NamedTempFile::new().unwrap();
     let text =
         objects[format!("ConfigMap/{name}")]["data"][format!("{role}.yaml")].as_str().unwrap();
     let pod = &objects[format!("{kind}/{name}")]["spec"]["template"]["spec"];
     let mounts = pod["containers"][0]["volumeMounts"].as_array().unwrap();
     for (_, path) in text.lines().filter_map(|line| line.split_once("_file: ")) {
         let folder = path.rsplit_once('/').unwrap().0;
-        assert!(mounts.iter().any(|it| it["mountPath"] == folder), "{name} lacks {path}");
+        assert!(mounts.iter().any(|mount| mount["mountPath"] == folder), "{name} lacks {path}");
     }
     fs::write(&file, text).unwrap();
     let mut request = LoadRequest::new(role.parse().unwrap());
@@ -141,7 +142,7 @@ fn assert_only_database_settings_are_imported(container: &Value) {
         json!({"name": name, "valueFrom": {"secretKeyRef": key}})
     });
     let mut imported = container["env"].as_array().unwrap().clone();
-    imported.retain(|it| it["valueFrom"]["secretKeyRef"]["name"] == "database");
+    imported.retain(|variable| variable["valueFrom"]["secretKeyRef"]["name"] == "database");
     assert!(!imported.is_empty());
     assert_eq!(imported, Vec::from_iter(expected));
 }
@@ -149,14 +150,18 @@ fn assert_only_database_settings_are_imported(container: &Value) {
 #[test]
 #[ignore = "needs Helm, Python and promtool"]
 fn the_alerts_read_only_their_own_namespace() {
-    let (all, file) = (objects(&[ALL]), tempfile::NamedTempFile::new().unwrap());
+    let all = objects(&[ALL]);
+    let file = tempfile::NamedTempFile::new().unwrap();
     let rules = all["PrometheusRule/zkpnet"]["spec"].to_string();
     fs::write(&file, &rules).unwrap();
     succeeded(Command::new("promtool").args(["check", "rules"]).arg(file.path()));
-    let is_name = |it: char| it.is_alphanumeric() || it == '_';
+    let is_name = |character: char| character.is_alphanumeric() || character == '_';
     let rests: Vec<&str> =
-        rules.split("zkpnet_").skip(1).map(|it| it.trim_start_matches(is_name)).collect();
-    assert!(rests.len() > 30 && rests.iter().all(|it| it.starts_with("{namespace=")), "{rules}");
+        rules.split("zkpnet_").skip(1).map(|rest| rest.trim_start_matches(is_name)).collect();
+    assert!(
+        rests.len() > 30 && rests.iter().all(|rest| rest.starts_with("{namespace=")),
+        "{rules}"
+    );
 }
 
 #[test]

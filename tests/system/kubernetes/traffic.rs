@@ -26,8 +26,9 @@ pub(crate) fn proved(cluster: &KubeCluster, task: &str) -> Value {
     let task = cluster.json(&format!("zkpnet task get {task} --wait 170s --output json"));
     assert_eq!(task["status"], "completed");
     for attempt in task["attempt_history"].as_array().into_iter().flatten() {
-        let is_free =
-            ["returned", "superseded", "completed"].iter().any(|it| attempt["outcome"] == *it);
+        let is_free = ["returned", "superseded", "completed"]
+            .iter()
+            .any(|outcome| attempt["outcome"] == *outcome);
         assert!(is_free, "{task}");
     }
     task

@@ -43,7 +43,8 @@ impl Host {
     /// two addresses that drop every packet, one of each family.
     fn with_dead_addresses() -> Self {
         let host = Self::new();
-        let (own, outside) = (host.lab.address(NAME), host.outside());
+        let own = host.lab.address(NAME);
+        let outside = host.outside();
         let dead = "::1 box outside\n127.0.0.2 box outside";
         host.write_etc("hosts", &format!("{dead}\n{own} box\n{outside} outside\n"));
         host.shell("ip6tables -w -A INPUT -j DROP && iptables -w -A INPUT -d 127.0.0.2 -j DROP");
@@ -90,7 +91,8 @@ impl Host {
         let peers: Vec<String> = (1..=count).map(|n| format!("c{n}={at}:700{n}")).collect();
         let peers = peers.join(",");
         let start = |n: usize| {
-            let [id, raft, http, grpc] = ["c", "700", "809", "909"].map(|it| format!("{it}{n}"));
+            let [id, raft, http, grpc] =
+                ["c", "700", "809", "909"].map(|prefix| format!("{prefix}{n}"));
             let own = [
                 ("COORDINATOR__ID", id.as_str()),
                 ("RAFT__RAFT_PORT", raft.as_str()),
@@ -150,7 +152,10 @@ fn every_other_connection_reaches_the_last_address_of_its_name() {
     let found = said(
         &doctor.env("ZKPNET_WORKER__COORDINATOR_ADDRESS", "box:9091").bounded_output().unwrap(),
     );
-    assert!(found.lines().any(|it| it.starts_with("ok") && it.contains("box:9091")), "{found}");
+    assert!(
+        found.lines().any(|line| line.starts_with("ok") && line.contains("box:9091")),
+        "{found}"
+    );
 
     let client = Client::new(&format!("{}:8080", host.lab.address(NAME)));
     let url = format!("http://outside:{webhook}/");
@@ -233,8 +238,8 @@ fn a_cluster_on_ipv6_alone_needs_no_settings_for_its_listeners() {
 #[ignore = "needs root, for network namespaces"]
 fn commands_find_a_process_that_listens_only_on_the_loopback_of_ipv6() {
     let host = Host::new();
-    let patience = [("GATEWAY__FAILOVER_WAIT", "0ms")];
-    let _gateway = host.start("gateway", "gateway --http-host ::1", &patience);
+    let wait_limit = [("GATEWAY__FAILOVER_WAIT", "0ms")];
+    let _gateway = host.start("gateway", "gateway --http-host ::1", &wait_limit);
     host.until("healthcheck --server [::1]:8080");
     succeeded(&mut host.zkpnet("healthcheck"));
     let listed = said(&host.zkpnet("task list").bounded_output().unwrap());

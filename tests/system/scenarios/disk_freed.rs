@@ -59,8 +59,8 @@ fn the_manuals_remedy_gives_the_space_of_tasks_back_and_spares_the_reserve() {
     for ids in batches {
         let request = json!({"task_ids": ids});
         poll_until("the failures", || {
-            let answer = client.post("/api/v1/tasks/results", &[], &request).ok()?;
-            (answer.body["status"] == "finished").then_some(())
+            let response = client.post("/api/v1/tasks/results", &[], &request).ok()?;
+            (response.body["status"] == "finished").then_some(())
         });
         most = most.max(cluster.disks[HOST].used_mebibytes());
     }

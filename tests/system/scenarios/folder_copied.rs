@@ -51,7 +51,8 @@ fn an_older_state_that_is_put_back_is_refused_and_takes_nothing() {
     let leader = cluster.leader_among(&cluster.coordinators);
     let load = Load::start(&cluster.book, &cluster.apis(), 3, Duration::from_millis(50), 10);
     some_more(&cluster, 10);
-    let (data, saved) = (cluster.data(&leader), cluster.folder().join("saved"));
+    let data = cluster.data(&leader);
+    let saved = cluster.folder().join("saved");
     cluster.kill(&leader);
     copy(&data, &saved);
     cluster.start_host(&leader);

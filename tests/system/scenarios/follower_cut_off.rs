@@ -11,7 +11,8 @@ fn a_follower_that_was_cut_off_comes_back_without_an_election() {
     let leader = cluster.leader_among(&cluster.coordinators);
     let term = cluster.view(&leader).unwrap().term;
     let others = cluster.others(&leader);
-    let (follower, third) = (&others[0], &others[1]);
+    let follower = &others[0];
+    let third = &others[1];
     let addresses = [cluster.api(&leader), cluster.api(third)];
     let load = Load::start(&cluster.book, &addresses, 2, Duration::from_millis(150), 5);
     let unchanged = |cluster: &Cluster| {

@@ -26,7 +26,8 @@ fn an_idempotency_key_means_the_same_task_after_a_failover_and_after_a_restart_o
     let first = cluster.leader();
     let client = cluster.client(&first, Duration::from_secs(10));
     for number in 1..=SUBMISSIONS {
-        let (key, number) = (format!("request-{number}"), cluster.book.new_number());
+        let key = format!("request-{number}");
+        let number = cluster.book.new_number();
         let task =
             cluster.book.try_submit("first", &client, &key, number).expect("the leader takes it");
         // Cancels some of them: a key means the same, whatever became of its task.

@@ -33,7 +33,8 @@ fn a_killed_leader_is_replaced_and_nothing_acknowledged_is_lost() {
     }
     load.stop();
     gaps.sort();
-    let (median, longest) = (gaps[gaps.len() / 2], gaps[gaps.len() - 1]);
+    let median = gaps[gaps.len() / 2];
+    let longest = gaps[gaps.len() - 1];
     println!("failover: median {} ms, longest {} ms", median.as_millis(), longest.as_millis());
     assert!(longest < LONGEST, "{gaps:?}");
     checks::conclude(&mut cluster);

@@ -8,10 +8,11 @@ use crate::scenarios::support::{Cluster, LIMIT, Plan, bucket, checks, poll_until
 /// beside it.
 fn does_main_job(cluster: &mut Cluster, meanwhile: impl FnOnce(&mut Cluster)) {
     let runs = |cluster: &Cluster| cluster.programs.as_ref().unwrap().runs();
-    let (before, url) = (runs(cluster), format!("http://{}", cluster.api("gateway")));
+    let before = runs(cluster);
+    let url = format!("http://{}", cluster.api("gateway"));
     poll_until("the gateway to know a leader", || {
-        let answer = cluster.client("gateway", LIMIT).get("/api/v1/tasks");
-        answer.ok().filter(|answer| answer.status == 200)
+        let response = cluster.client("gateway", LIMIT).get("/api/v1/tasks");
+        response.ok().filter(|response| response.status == 200)
     });
     std::thread::scope(|scope| {
         scope.spawn(|| main_job(&Service { url, api_key: None, ca_file: None }));
@@ -35,8 +36,8 @@ fn users_do_the_main_job_while_the_bucket_a_worker_and_the_leader_fail() {
         }
     });
     poll_until("the bucket to be in use", || {
-        let answer = cluster.client(&cluster.leader(), LIMIT).get("/api/v1/cluster?files=true");
-        answer.ok().filter(|answer| answer.body["bucket"]["counted"] == true)
+        let response = cluster.client(&cluster.leader(), LIMIT).get("/api/v1/cluster?files=true");
+        response.ok().filter(|response| response.body["bucket"]["counted"] == true)
     });
 
     println!("the S3 server is down when the job begins");

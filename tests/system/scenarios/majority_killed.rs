@@ -9,7 +9,8 @@ fn a_coordinator_that_is_left_alone_says_that_it_has_no_leader_and_wants_no_requ
     let mut cluster = Cluster::start(&Plan::light());
     let leader = cluster.leader();
     let others = cluster.others(&leader);
-    let (lone, other) = (&others[0], &others[1]);
+    let lone = &others[0];
+    let other = &others[1];
     for host in [&leader, other] {
         cluster.kill(host);
     }

@@ -15,9 +15,12 @@ fn a_dead_coordinator_is_removed_and_a_new_one_becomes_a_voter_under_load() {
     cluster.kill(&dead);
     let removed = poll_until("its removal", || {
         let client = cluster.client(&cluster.leader(), Duration::from_secs(10));
-        let answer = client.post("/api/v1/cluster/remove", &[], &json!({"member": dead})).ok()?;
-        assert!(answer.status == 200 || answer.status == 503 || answer.status == 404, "{answer:?}");
-        (answer.status != 503).then_some(answer)
+        let response = client.post("/api/v1/cluster/remove", &[], &json!({"member": dead})).ok()?;
+        assert!(
+            response.status == 200 || response.status == 503 || response.status == 404,
+            "{response:?}"
+        );
+        (response.status != 503).then_some(response)
     });
     println!("{}", removed.body);
     cluster.forget_coordinator(&dead);
@@ -35,12 +38,15 @@ fn a_dead_coordinator_is_removed_and_a_new_one_becomes_a_voter_under_load() {
         let known = health["coordinators"].as_array()?;
         known
             .iter()
-            .any(|it| it["address"] == "coordinator-4:8090" && it["reachable"] == true)
+            .any(|coordinator| {
+                coordinator["address"] == "coordinator-4:8090" && coordinator["reachable"] == true
+            })
             .then_some(())
     });
     // Two of the remaining three must be enough, and one of them is the new one.
     let others = cluster.others("coordinator-4");
-    let (stopped, kept) = (&others[0], &others[1]);
+    let stopped = &others[0];
+    let kept = &others[1];
     cluster.kill(stopped);
     cluster.leader_among(&[kept.clone(), "coordinator-4".to_owned()]);
     let before = cluster.book.acknowledgements();
@@ -65,9 +71,9 @@ fn a_coordinator_that_waits_is_added_by_its_name_and_not_by_another() {
     };
     // Until the new coordinator listens on its port, the leader reports the address as wrong.
     let refused = poll_until("the leader to find it under another name", || {
-        let answer = order("coordinator-5")?;
-        assert_ne!(answer.status, 200, "it was added under another name: {}", answer.body);
-        (answer.body["field"] != "address" && answer.status != 503).then_some(answer)
+        let response = order("coordinator-5")?;
+        assert_ne!(response.status, 200, "it was added under another name: {}", response.body);
+        (response.body["field"] != "address" && response.status != 503).then_some(response)
     });
     assert_eq!(
         (refused.status, &refused.body["field"]),
@@ -77,9 +83,9 @@ fn a_coordinator_that_waits_is_added_by_its_name_and_not_by_another() {
     );
     assert!(refused.body["detail"].as_str().unwrap().contains("coordinator-4"), "{}", refused.body);
     poll_until("it is added", || {
-        let answer = order("coordinator-4")?;
-        assert!(matches!(answer.status, 200 | 503), "{answer:?}");
-        (answer.status == 200).then_some(())
+        let response = order("coordinator-4")?;
+        assert!(matches!(response.status, 200 | 503), "{response:?}");
+        (response.status == 200).then_some(())
     });
     poll_until("the new coordinator to be a voter", || {
         let member = cluster.member("coordinator-4")?;

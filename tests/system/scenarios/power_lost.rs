@@ -18,7 +18,8 @@ fn a_loss_of_power_takes_nothing_that_was_acknowledged() {
     plan.coordinator_variables.push(("ZKPNET_RAFT__SNAPSHOT_ENTRIES", "50".to_owned()));
     let mut cluster = Cluster::start(&plan);
     let load = Load::start(&cluster.book, &cluster.apis(), 4, Duration::from_millis(20), 8);
-    let (mut pages, mut renames) = (0, 0);
+    let mut pages = 0;
+    let mut renames = 0;
     for round in 0..rounds(6, 40) {
         let leader = cluster.leader_among(&cluster.coordinators);
         let before = cluster.book.acknowledgements();

@@ -33,7 +33,8 @@ fn a_follower_that_dies_anywhere_in_a_snapshot_starts_again() {
     let machine = cluster.machine(&away);
     // The calls at which it dies differ from run to run. A long run covers every call.
     let step: i64 = rounds(8, 1);
-    let (mut calls, mut deaths) = (1 + i64::from(std::process::id()) % step, 0);
+    let mut calls = 1 + i64::from(std::process::id()) % step;
+    let mut deaths = 0;
     loop {
         let target = cluster.view(&cluster.leader()).unwrap().applied;
         machine.set(Setting::CallsLeft, calls);

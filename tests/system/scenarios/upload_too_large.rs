@@ -12,8 +12,8 @@ fn is_refused_and_tasks_go_on(cluster: &Cluster) {
     for host in [cluster.leader(), "gateway".to_owned()] {
         let refused = poll_until("a verdict on the upload", || {
             let client = cluster.client(&host, LIMIT);
-            let answer = client.upload(&"ab".repeat(32), (0, FILE_BYTES), &[7; 4096]).ok()?;
-            (answer.status != 503).then_some(answer)
+            let response = client.upload(&"ab".repeat(32), (0, FILE_BYTES), &[7; 4096]).ok()?;
+            (response.status != 503).then_some(response)
         });
         assert_eq!(refused.status, 413, "{refused:?}");
         let detail = refused.body["detail"].as_str().unwrap();

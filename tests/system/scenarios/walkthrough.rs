@@ -23,8 +23,8 @@ const SUBMIT: &str = r#"curl -s -X POST http://localhost:8080/api/v1/tasks/merkl
 /// Runs a command line from the documents in a shell, and returns its output.
 fn shell(cluster: &Cluster, line: &str) -> String {
     let mut line = line.replace("localhost:8080", &cluster.api("gateway"));
-    for (place, host) in ["coordinator-1", "coordinator-2", "coordinator-3"].iter().enumerate() {
-        line = line.replace(&format!("localhost:{}", 8090 + place), &cluster.api(host));
+    for (position, host) in ["coordinator-1", "coordinator-2", "coordinator-3"].iter().enumerate() {
+        line = line.replace(&format!("localhost:{}", 8090 + position), &cluster.api(host));
     }
     let output =
         Command::new("bash").args(["-o", "pipefail", "-c", &line]).bounded_output().unwrap();
@@ -37,24 +37,28 @@ fn json(cluster: &Cluster, line: &str) -> Value {
 }
 
 /// `curl … | jq '.raft'` for one of the three coordinators. `None` while it does not serve.
-fn raft(cluster: &Cluster, place: u16) -> Option<Value> {
-    let told =
-        shell(cluster, &format!("curl -s http://localhost:{}/health | jq '.raft'", 8090 + place));
+fn raft(cluster: &Cluster, position: u16) -> Option<Value> {
+    let told = shell(
+        cluster,
+        &format!("curl -s http://localhost:{}/health | jq '.raft'", 8090 + position),
+    );
     serde_json::from_str(&told).ok()
 }
 
 /// Waits until these coordinators agree on one leader. The documents wait some seconds instead.
 /// Each coordinator must also report its own name.
-fn one_leader(cluster: &Cluster, places: &[u16]) -> String {
+fn one_leader(cluster: &Cluster, positions: &[u16]) -> String {
     poll_until("one leader and followers that name it", || {
-        let views =
-            places.iter().map(|place| raft(cluster, *place)).collect::<Option<Vec<Value>>>()?;
+        let views = positions
+            .iter()
+            .map(|position| raft(cluster, *position))
+            .collect::<Option<Vec<Value>>>()?;
         let leading: Vec<&Value> = views.iter().filter(|view| view["is_leader"] == true).collect();
         let [leader] = leading[..] else { return None };
-        for (place, view) in places.iter().zip(&views) {
-            assert_eq!(view["node_id"], format!("coordinator-{}", place + 1), "{view}");
-            let (state, address) =
-                (if view == leader { "Leader" } else { "Follower" }, &leader["leader_address"]);
+        for (position, view) in positions.iter().zip(&views) {
+            assert_eq!(view["node_id"], format!("coordinator-{}", position + 1), "{view}");
+            let state = if view == leader { "Leader" } else { "Follower" };
+            let address = &leader["leader_address"];
             if view["state"] != state || view["leader_address"] != *address {
                 return None;
             }
@@ -100,8 +104,8 @@ fn the_quick_start_does_what_its_documents_say() {
     cluster.process(&leader).signal("TERM");
     let status = cluster.process(&leader).wait(Duration::from_secs(20));
     assert_eq!(status.code(), Some(0), "{}", cluster.process(&leader).said());
-    let place: u16 = leader.strip_prefix("coordinator-").unwrap().parse::<u16>().unwrap() - 1;
-    let others: Vec<u16> = (0..3).filter(|other| *other != place).collect();
+    let position: u16 = leader.strip_prefix("coordinator-").unwrap().parse::<u16>().unwrap() - 1;
+    let others: Vec<u16> = (0..3).filter(|other| *other != position).collect();
     let second = one_leader(&cluster, &others);
     assert_ne!(second, first);
     // The documents' own placeholder is no hexadecimal number, so the request is refused.
@@ -119,16 +123,16 @@ fn the_quick_start_does_what_its_documents_say() {
     submit_and_check(&cluster);
     cluster.start_host(&leader);
     one_leader(&cluster, &[0, 1, 2]);
-    assert_eq!(raft(&cluster, place).unwrap()["state"], "Follower");
+    assert_eq!(raft(&cluster, position).unwrap()["state"], "Follower");
 
     // Step 6: a task is assigned and proved, and all coordinators see the same workers.
     submit_and_check(&cluster);
     poll_until("all coordinators to see the same workers", || {
         let workers: Vec<Value> = (0..3)
-            .map(|place| {
+            .map(|position| {
                 json(
                     &cluster,
-                    &format!("curl -s http://localhost:{}/health | jq '.workers'", 8090 + place),
+                    &format!("curl -s http://localhost:{}/health | jq '.workers'", 8090 + position),
                 )
             })
             .collect();
@@ -144,10 +148,13 @@ fn the_quick_start_does_what_its_documents_say() {
 /// The checks that the documents recommend for troubleshooting.
 fn troubleshooting(cluster: &Cluster) {
     let leading: Vec<String> = (0..3)
-        .map(|place| {
+        .map(|position| {
             shell(
                 cluster,
-                &format!("curl -s http://localhost:{}/health | jq '.raft.is_leader'", 8090 + place),
+                &format!(
+                    "curl -s http://localhost:{}/health | jq '.raft.is_leader'",
+                    8090 + position
+                ),
             )
         })
         .collect();

@@ -178,14 +178,17 @@ impl Busy {
 
     /// Starts the clients, and returns when they have had time to fill the queues.
     pub(super) async fn start(self: &Arc<Self>, load: Load) -> anyhow::Result<Running> {
-        let (mut ids, mut receiver) = (Vec::new(), None);
+        let mut ids = Vec::new();
+        let mut receiver = None;
         match load {
             Load::KeyChecks => ensure!(self.large_files.is_some(), "it needs --key"),
             Load::Waits => ids.push(self.tenant.submit(CIRCUIT, self.body(load)).await?),
             Load::Webhooks => ids = self.add_webhooks(&mut receiver).await?,
             _ => {}
         }
-        let (busy, body, is_over) = (Arc::clone(self), self.body(load), AtomicBool::new(false));
+        let busy = Arc::clone(self);
+        let body = self.body(load);
+        let is_over = AtomicBool::new(false);
         let round = Arc::new(Round { busy, load, body, ids, is_over, _receiver: receiver });
         let client = |number| tokio::spawn(Arc::clone(&round).client(number));
         let clients = (0..load.clients()).map(client).collect();
@@ -210,10 +213,12 @@ impl Busy {
         receiver: &mut Option<TcpListener>,
     ) -> anyhow::Result<Vec<String>> {
         // On another machine, the receiver's address would be that of some other program.
-        let is_here = self.tenant.server.parse().is_ok_and(|it: SocketAddr| it.ip().is_loopback());
+        let is_here =
+            self.tenant.server.parse().is_ok_and(|address: SocketAddr| address.ip().is_loopback());
         ensure!(is_here, "it needs a service at a loopback address, such as 127.0.0.1");
         let address = receiver.insert(TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?).local_addr()?;
-        let (webhook, mut ids) = (json!({"url": format!("http://{address}/")}), Vec::new());
+        let webhook = json!({"url": format!("http://{address}/")});
+        let mut ids = Vec::new();
         for _ in 0..WEBHOOKS {
             let added = self.tenant.post("/api/v1/webhooks", &webhook).await;
             ids.push(text(&added.context("it needs webhooks.allow_private")?, "id"));
@@ -224,7 +229,8 @@ impl Busy {
     /// Adds a circuit under a new name, uses it, and removes it.
     async fn with_circuit(&self, load: Load) -> Result<(), Failure> {
         let name = format!("c{}", self.next.fetch_add(1, Ordering::Relaxed));
-        let (path, tenant) = (format!("/api/v1/circuits/{name}"), &self.tenant);
+        let path = format!("/api/v1/circuits/{name}");
+        let tenant = &self.tenant;
         let files = match (load, &self.large_files) {
             (Load::KeyChecks, Some(files)) => files.clone(),
             (Load::DevKeys, _) => json!({"r1cs": self.files["r1cs"], "dev_key": true}),
@@ -252,13 +258,15 @@ impl Round {
             if failure.as_ref().is_some_and(|failure| !is_wrong(failure)) {
                 sleep(RETRY_AFTER).await;
             }
-            outcomes.record(&Kind(failure.map_or_else(|| "done".to_owned(), |it| it.code)));
+            outcomes
+                .record(&Kind(failure.map_or_else(|| "done".to_owned(), |problem| problem.code)));
         }
         outcomes
     }
 
     async fn request(&self, client: usize) -> Result<(), Failure> {
-        let (Busy { tenant, fixtures, next, .. }, body) = (&*self.busy, self.body.clone());
+        let Busy { tenant, fixtures, next, .. } = &*self.busy;
+        let body = self.body.clone();
         let id = self.ids.get(client % self.ids.len().max(1)).map_or("", String::as_str);
         match self.load {
             Load::Inputs => _ = tenant.submit(ENDLESS, body).await?,

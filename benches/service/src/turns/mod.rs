@@ -45,7 +45,8 @@ struct Quiet {
 
 impl Quiet {
     async fn measure(&self, length: Duration) -> Phase {
-        let (mut phase, ends) = (Phase::default(), Instant::now() + length);
+        let mut phase = Phase::default();
+        let ends = Instant::now() + length;
         loop {
             for (size, body) in self.bodies.iter().enumerate() {
                 let began = Instant::now();
@@ -82,7 +83,8 @@ pub(crate) async fn run(args: &TurnsArgs) -> anyhow::Result<Outcome> {
     let busy = Arc::new(Busy::new(operator.create("busy").await?, fixtures, args).await?);
     // The first submission loads the circuit.
     quiet.measure(Duration::ZERO).await;
-    let (mut before, mut rows) = (quiet.measure(args.phase).await, Vec::new());
+    let mut before = quiet.measure(args.phase).await;
+    let mut rows = Vec::new();
     let all = <Load as clap::ValueEnum>::value_variants().iter();
     for &load in all.filter(|load| args.only.is_empty() || args.only.contains(load)) {
         let running = match busy.start(load).await {
@@ -93,10 +95,10 @@ pub(crate) async fn run(args: &TurnsArgs) -> anyhow::Result<Outcome> {
             }
         };
         let loaded = quiet.measure(args.phase).await;
-        let answers = running.finish().await?;
+        let responses = running.finish().await?;
         let after = quiet.measure(args.phase).await;
-        print_note(&format!("{}: the busy tenant got {}", load.name(), answers.text()));
-        rows.push(row(load, [&before, &after], &loaded, &answers));
+        print_note(&format!("{}: the busy tenant got {}", load.name(), responses.text()));
+        rows.push(row(load, [&before, &after], &loaded, &responses));
         before = after;
     }
     let is_met = !rows.is_empty() && rows.iter().all(|row| row["met"] == true);
@@ -105,7 +107,7 @@ pub(crate) async fn run(args: &TurnsArgs) -> anyhow::Result<Outcome> {
     Ok(if is_met { Outcome::Measured } else { Outcome::Missed })
 }
 
-fn row(load: Load, idle: [&Phase; 2], loaded: &Phase, answers: &Faults) -> Value {
+fn row(load: Load, idle: [&Phase; 2], loaded: &Phase, responses: &Faults) -> Value {
     let [small, large] = [0, 1].map(|size| {
         let [_, idle, _] = quartiles(&idle.map(|phase| phase.times[size].as_slice()).concat());
         let [_, median, _] = quartiles(&loaded.times[size]);
@@ -116,18 +118,18 @@ fn row(load: Load, idle: [&Phase; 2], loaded: &Phase, answers: &Faults) -> Value
     let [_, after] = idle;
     let mut faults = loaded.faults.clone();
     faults.merge(&after.faults);
-    let is_quick = |times: &Value| times["ratio"].as_f64().is_some_and(|it| it <= RATIO_MAX);
+    let is_quick = |times: &Value| times["ratio"].as_f64().is_some_and(|ratio| ratio <= RATIO_MAX);
     json!({
         "load": load.name(), "met": faults.is_empty() && is_quick(&small) && is_quick(&large),
         "server_errors": loaded.server_errors + after.server_errors, "errors": faults.json(),
-        "small": small, "large": large, "busy_tenant": answers.json(),
+        "small": small, "large": large, "busy_tenant": responses.json(),
     })
 }
 
 fn table(rows: &[Value]) -> String {
     let times = |times: &Value| {
         let [idle, loaded, ratio] =
-            ["idle_ms", "loaded_ms", "ratio"].map(|it| times[it].as_f64().unwrap_or(f64::NAN));
+            ["idle_ms", "loaded_ms", "ratio"].map(|name| times[name].as_f64().unwrap_or(f64::NAN));
         format!("{idle:>10.1} {loaded:>9.1} {ratio:>7.2}")
     };
     let mut text = format!(

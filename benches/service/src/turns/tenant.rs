@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use std::fmt;
 use std::time::Duration;
 use zkpnet_base::client::{ExchangeError, HttpClient, HttpOptions};
-use zkpnet_store::{PIECE_BYTES_MAX, sha256};
+use zkpnet_store::{CHUNK_BYTES_MAX, sha256};
 
 /// A request that takes longer has failed.
 const LIMIT: Duration = Duration::from_secs(90);
@@ -44,11 +44,13 @@ fn not_sent(error: impl std::error::Error) -> Failure {
 
 /// Returns the body of a response with success.
 fn judged(response: Response<Bytes>) -> Result<Bytes, Failure> {
-    let (status, body) = (response.status(), response.into_body());
+    let status = response.status();
+    let body = response.into_body();
     if status.is_success() {
         return Ok(body);
     }
-    let (status, problem) = (status.as_u16(), parsed(&body));
+    let status = status.as_u16();
+    let problem = parsed(&body);
     let code = problem["code"].as_str().map_or_else(|| format!("status_{status}"), str::to_owned);
     Err(Failure { status, code, detail: text(&problem, "detail") })
 }
@@ -146,9 +148,10 @@ impl Tenant {
 
     /// Returns the file's digest.
     pub(super) async fn upload(&self, file: &Bytes) -> Result<String, Failure> {
-        let (digest, total) = (sha256(&file[..]).map_err(not_sent)?.to_string(), file.len());
-        for first in (0..total).step_by(PIECE_BYTES_MAX) {
-            let end = total.min(first + PIECE_BYTES_MAX);
+        let digest = sha256(&file[..]).map_err(not_sent)?.to_string();
+        let total = file.len();
+        for first in (0..total).step_by(CHUNK_BYTES_MAX) {
+            let end = total.min(first + CHUNK_BYTES_MAX);
             let request = self.request(Method::PUT, &format!("/api/v1/uploads/{digest}"));
             let request =
                 request.header(CONTENT_RANGE, format!("bytes {first}-{}/{total}", end - 1));

@@ -111,9 +111,12 @@ impl<F: BaseField> Xyzz<F> {
         if other.zz.is_zero() {
             return *self;
         }
-        let (u1, u2) = (self.x.mul(&other.zz), other.x.mul(&self.zz));
-        let (s1, s2) = (self.y.mul(&other.zzz), other.y.mul(&self.zzz));
-        let (p, r) = (u2.sub(&u1), s2.sub(&s1));
+        let u1 = self.x.mul(&other.zz);
+        let u2 = other.x.mul(&self.zz);
+        let s1 = self.y.mul(&other.zzz);
+        let s2 = other.y.mul(&self.zzz);
+        let p = u2.sub(&u1);
+        let r = s2.sub(&s1);
         if p.is_zero() {
             return if r.is_zero() { self.double() } else { Self::INFINITY };
         }
@@ -135,7 +138,8 @@ impl<F: BaseField> Xyzz<F> {
 
     /// Converts finite points with one inversion.
     pub(crate) fn all_to_affine(points: &[Self]) -> Vec<Affine<F>> {
-        let (mut affine, mut product) = (vec![Affine::INFINITY; points.len()], F::ONE);
+        let mut affine = vec![Affine::INFINITY; points.len()];
+        let mut product = F::ONE;
         for (out, point) in affine.iter_mut().zip(points) {
             (out.x, product) = (product, product.mul(&point.zzz));
         }

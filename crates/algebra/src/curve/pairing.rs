@@ -145,8 +145,9 @@ struct Scaled {
 impl Scaled {
     fn new(point: &G1Affine) -> Scaled {
         let raw = point.as_ref();
-        let (mut double, mut x, mut y) =
-            (blst_fp::default(), blst_fp::default(), blst_fp::default());
+        let mut double = blst_fp::default();
+        let mut x = blst_fp::default();
+        let mut y = blst_fp::default();
         // SAFETY: valid references, none of which `blst` keeps.
         unsafe {
             blst_fp_add(&mut double, &raw.x, &raw.x);
@@ -172,11 +173,13 @@ impl Scaled {
 /// Computes the Miller loops of pairs whose points of G2 are used only once. Each squaring is
 /// shared by up to 16 pairs.
 pub fn miller_loop(pairs: &[(G1Affine, G2Affine)]) -> MillerValue {
-    let (mut in_g1, mut in_g2) = (Vec::with_capacity(pairs.len()), Vec::with_capacity(pairs.len()));
+    let mut in_g1 = Vec::with_capacity(pairs.len());
+    let mut in_g2 = Vec::with_capacity(pairs.len());
     for (left, right) in pairs {
         // `blst` handles an identity only in a product of a single pair.
         if !bool::from(left.is_identity() | right.is_identity()) {
-            let (left, right): (&blst_p1_affine, &blst_p2_affine) = (left.as_ref(), right.as_ref());
+            let left: &blst_p1_affine = left.as_ref();
+            let right: &blst_p2_affine = right.as_ref();
             in_g1.push(std::ptr::from_ref(left));
             in_g2.push(std::ptr::from_ref(right));
         }

@@ -182,7 +182,7 @@ mod tests {
         // The steps see the Montgomery form, so that is where the extremes are.
         let smallest = F::from_words([1, 0, 0, 0]);
         let powers = std::iter::successors(Some(smallest), |power| Some(power.double())).take(260);
-        let extremes = powers.flat_map(|it| [it, -it, it - smallest, it + smallest]);
+        let extremes = powers.flat_map(|power| [power, -power, power - smallest, power + smallest]);
         for element in extremes.chain((0..2000).map(|_| F::sample(&mut rng))) {
             assert_eq!(BaseField::invert(&element), element.inverse().unwrap_or_default());
         }

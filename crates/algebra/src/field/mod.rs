@@ -87,7 +87,8 @@ pub trait Prime254: BaseField<Prime = Self> {
 /// `a - b` modulo 2^(64 N), and whether the true difference is negative.
 #[inline]
 pub fn difference<const N: usize>(a: &[u64; N], b: &[u64; N]) -> ([u64; N], bool) {
-    let (mut words, mut borrow) = (*a, false);
+    let mut words = *a;
+    let mut borrow = false;
     for (word, b) in words.iter_mut().zip(b) {
         (*word, borrow) = word.borrowing_sub(*b, borrow);
     }
@@ -97,7 +98,8 @@ pub fn difference<const N: usize>(a: &[u64; N], b: &[u64; N]) -> ([u64; N], bool
 /// `a + b` modulo 2^(64 N).
 #[inline]
 pub fn sum<const N: usize>(a: &[u64; N], b: &[u64; N]) -> [u64; N] {
-    let (mut words, mut carry) = (*a, false);
+    let mut words = *a;
+    let mut carry = false;
     for (word, b) in words.iter_mut().zip(b) {
         (*word, carry) = word.carrying_add(*b, carry);
     }

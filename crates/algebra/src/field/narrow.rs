@@ -99,8 +99,10 @@ impl<W: Word> Columns<W> {
 
 #[inline(always)]
 fn limbs(&[a, b, c, d]: &[u64; 4]) -> [u64; LIMBS] {
-    let (ab, bc, cd) = (a >> 58 | b << 6, b >> 52 | c << 12, c >> 46 | d << 18);
-    [a, a >> 29, ab, b >> 23, bc, c >> 17, cd, d >> 11, d >> 40].map(|it| it.split(LIMB_BITS).0)
+    let ab = a >> 58 | b << 6;
+    let bc = b >> 52 | c << 12;
+    let cd = c >> 46 | d << 18;
+    [a, a >> 29, ab, b >> 23, bc, c >> 17, cd, d >> 11, d >> 40].map(|limb| limb.split(LIMB_BITS).0)
 }
 
 /// The columns divided by R. They must be below R p.
@@ -147,6 +149,7 @@ pub(crate) fn fq2_product(a: &Fq2, b: &Fq2) -> Fq2 {
 
 #[inline(never)]
 pub(crate) fn fq2_square(Fq2 { c0, c1 }: &Fq2) -> Fq2 {
-    let (sum, twice) = (BaseField::add(c0, c1), BaseField::add(c0, c0));
+    let sum = BaseField::add(c0, c1);
+    let twice = BaseField::add(c0, c0);
     Fq2::new(product(&sum, &c0.sub(c1)), product(&twice, c1))
 }

@@ -8,7 +8,8 @@ fn assert_is_arkworks<F: Reference>() {
     for _ in 0..cases::count(100) {
         let elements = cases::elements::<F>(&mut rng, 8);
         for &y in &elements {
-            let (b, inverse) = (y.ours(), y.inverse().unwrap_or_default());
+            let b = y.ours();
+            let inverse = y.inverse().unwrap_or_default();
             assert_eq!(b.invert(), inverse.ours(), "{y}");
             assert_eq!(b.square(), y.square().ours(), "{y}");
             assert_eq!([b.negated_if(false), b.negated_if(true)], [b, (-y).ours()]);

@@ -38,7 +38,8 @@ pub(super) fn accumulate<C: MsmCurve, A: Multiplier<C>>(
     terms: &[Term],
 ) {
     let mut matrix = Accumulate::<C> { sums, point };
-    let (workspaces, mut portion) = (Workspaces::default(), Portion::default());
+    let workspaces = Workspaces::default();
+    let mut portion = Portion::default();
     for terms in terms.chunk_by(|a, b| a.point == b.point) {
         if !point(terms[0].point as usize).is_infinity() {
             portion.push::<C>(terms);
@@ -67,11 +68,13 @@ struct Portion<'a> {
 impl<'a> Portion<'a> {
     /// Takes the terms of one point.
     fn push<C: MsmCurve>(&mut self, terms: &'a [Term]) {
-        let (mut rungs, mut operands, mut alone) = (0, 0, 0);
+        let mut rungs = 0;
+        let mut operands = 0;
+        let mut alone = 0;
         for term in terms {
             let scalar = Signed::new::<C>(&term.scalar);
-            for_digits(&scalar, |place, _| {
-                (rungs, operands) = (rungs.max(place + 1), operands + 1)
+            for_digits(&scalar, |index, _| {
+                (rungs, operands) = (rungs.max(index + 1), operands + 1)
             });
             let bits = scalar.bits();
             alone += if bits > 1 { bits.min(Parts::Two.bits()) + bits / 4 + 8 } else { 0 };
@@ -117,11 +120,12 @@ impl<C: MsmCurve> Accumulate<'_, C> {
         // Ladders of similar height are doubled together, which keeps the batches full.
         sort_highest_first(&mut portion.ladders);
         let mut sources = self.rungs(adder, &portion.ladders);
-        let (mut members, mut first) = (Vec::<Member>::new(), 0);
+        let mut members = Vec::<Member>::new();
+        let mut first = 0;
         for (terms, rungs) in &portion.ladders {
             for term in *terms {
-                for_digits(&Signed::new::<C>(&term.scalar), |place, is_negative| {
-                    members.push((term.sum, Operand::new((first + place) as u32, is_negative)));
+                for_digits(&Signed::new::<C>(&term.scalar), |index, is_negative| {
+                    members.push((term.sum, Operand::new((first + index) as u32, is_negative)));
                 });
             }
             first += rungs;
@@ -138,7 +142,8 @@ impl<C: MsmCurve> Accumulate<'_, C> {
         sort_by_sum(&mut members);
         let mut tasks = vec![Task::default()];
         for members in members.chunk_by(|a, b| a.0 == b.0) {
-            let (sum, last) = (members[0].0, tasks.len() - 1);
+            let sum = members[0].0;
+            let last = tasks.len() - 1;
             let so_far = append(sum, &self.sums[sum as usize]);
             tasks[last].push(sum, members.iter().chain(&so_far).map(|(_, operand)| *operand));
             if tasks[last].operands.len() >= TASK_OPERANDS {
@@ -160,14 +165,17 @@ impl<C: MsmCurve> Accumulate<'_, C> {
 
     /// The rungs of all ladders, one ladder after the other. The highest ladders come first.
     fn rungs<A: Adder<C>>(&self, adder: A, ladders: &[(&[Term], usize)]) -> Vec<A::Point> {
-        let height = |ladders: &[(&[Term], usize)]| ladders.iter().map(|it| it.1).sum::<usize>();
+        let height =
+            |ladders: &[(&[Term], usize)]| ladders.iter().map(|ladder| ladder.1).sum::<usize>();
         let mut all = vec![A::INFINITY; height(ladders)];
-        let (mut rest, point) = (&mut all[..], self.point);
+        let mut rest = &mut all[..];
+        let point = self.point;
         let tasks = ladders.chunks(A::BATCH / 2).map_while(|ladders| {
             rest.split_off_mut(..height(ladders)).map(|rungs| (ladders, rungs))
         });
         parallel::each(tasks, |(ladders, rungs)| {
-            let (mut pairs, mut first) = (Vec::with_capacity(ladders.len()), 0);
+            let mut pairs = Vec::with_capacity(ladders.len());
+            let mut first = 0;
             for (out, (terms, height)) in (0..).zip(ladders) {
                 rungs[first] = A::pack(&point(terms[0].point as usize));
                 let a = Operand::new(first as u32, false);
@@ -177,7 +185,8 @@ impl<C: MsmCurve> Accumulate<'_, C> {
             if pairs.is_empty() {
                 return;
             }
-            let (mut doubles, mut scratch) = (vec![A::INFINITY; pairs.len()], A::scratch());
+            let mut doubles = vec![A::INFINITY; pairs.len()];
+            let mut scratch = A::scratch();
             for rung in 1..ladders[0].1 {
                 pairs.truncate(ladders.partition_point(|(_, height)| *height > rung));
                 adder.double(&mut scratch, rungs, &pairs, &mut doubles);

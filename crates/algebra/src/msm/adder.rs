@@ -158,7 +158,7 @@ pub(super) fn sum_one_by_one<C: Curve, A: Adder<C>>(
     let mut all = Sums::AllFinite;
     for run in runs {
         let members = operands[run.start as usize..][..run.len as usize].iter();
-        let points = members.map(|it| Xyzz::from_affine(&A::unpack_operand(sources, *it)));
+        let points = members.map(|member| Xyzz::from_affine(&A::unpack_operand(sources, *member)));
         let sum = points.fold(Xyzz::INFINITY, |sum, point| sum.add(&point)).to_affine();
         if sum.is_infinity() {
             all = Sums::SomeInfinite;

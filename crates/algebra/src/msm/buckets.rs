@@ -84,7 +84,8 @@ impl Layout {
     }
 
     fn column(&self, part: u32, window: u32) -> Column {
-        let (table, set) = (window / self.sets, window % self.sets);
+        let table = window / self.sets;
+        let set = window % self.sets;
         let image = table * self.images + part * (self.images / self.parts.count());
         Column { bucket: set as usize * self.buckets_per_set(), point: image * self.bases }
     }
@@ -188,14 +189,15 @@ fn assign_positions(layout: &Layout, chunks: &mut [Chunk]) -> Wiped<u32> {
 fn chosen(first: u32, bits: &[u8], is_chosen: impl Fn(&u8) -> bool) -> Wiped<u32> {
     // This counts in bytes, which the compiler does many at a time.
     let count =
-        |bits: &[u8]| usize::from(bits.iter().map(|it| u8::from(is_chosen(it))).sum::<u8>());
-    let (mut bases, mut len) = (Wiped::blanks(0, bits.chunks(128).map(count).sum()), 0);
+        |bits: &[u8]| usize::from(bits.iter().map(|bit| u8::from(is_chosen(bit))).sum::<u8>());
+    let mut bases = Wiped::blanks(0, bits.chunks(128).map(count).sum());
+    let mut len = 0;
     let chunks = (first..).step_by(128).zip(bits.chunks(128));
     for (first, bits) in chunks.filter(|(_, bits)| count(bits) > 0) {
         // Bits of a witness are unpredictable, so each base is written, and some are kept.
         for (base, bits) in (first..).zip(bits) {
-            let Some(place) = bases.get_mut(len) else { break };
-            *place = base;
+            let Some(index) = bases.get_mut(len) else { break };
+            *index = base;
             len += usize::from(is_chosen(bits));
         }
     }
@@ -233,9 +235,9 @@ impl List<'_> {
     #[inline(never)]
     fn scatter(&self, positions: &mut [u32], operands: &[AtomicU32]) {
         let first = self.column.point;
-        let put = |place: u32, base: &u32, digit: &i32| {
+        let put = |index: u32, base: &u32, digit: &i32| {
             let operand = Operand::new(first + base, *digit < 0);
-            operands[place as usize].store(operand.0, Ordering::Relaxed);
+            operands[index as usize].store(operand.0, Ordering::Relaxed);
         };
         if positions.len() <= CACHED_BUCKETS_MAX {
             for (base, digit) in self.bases.iter().zip(self.digits) {
@@ -246,21 +248,21 @@ impl List<'_> {
             return;
         }
         // Stores that miss the cache wait for each other. Prefetches do not.
-        let mut places = [0; PREFETCHED];
+        let mut indices = [0; PREFETCHED];
         for (bases, digits) in self.bases.chunks(PREFETCHED).zip(self.digits.chunks(PREFETCHED)) {
-            for (place, digit) in places.iter_mut().zip(digits) {
+            for (index, digit) in indices.iter_mut().zip(digits) {
                 if let Some(position) = positions.get_mut(bucket_of(*digit)) {
-                    *place = std::mem::replace(position, *position + 1);
-                    prefetch_start(operands, *place as usize);
+                    *index = std::mem::replace(position, *position + 1);
+                    prefetch_start(operands, *index as usize);
                 }
             }
-            for ((place, base), digit) in places.iter().zip(bases).zip(digits) {
+            for ((index, base), digit) in indices.iter().zip(bases).zip(digits) {
                 if *digit != 0 {
-                    put(*place, base, digit);
+                    put(*index, base, digit);
                 }
             }
         }
-        wipe(&mut places, 0);
+        wipe(&mut indices, 0);
     }
 }
 
@@ -282,7 +284,8 @@ impl Members {
         let is_short = |bits: &u8| bits.wrapping_sub(1) < shorts;
         // All vectors have their final size from the start, because growing would leave copies
         // behind.
-        let (long, short) = (chosen(first, bits, is_long), chosen(first, bits, is_short));
+        let long = chosen(first, bits, is_long);
+        let short = chosen(first, bits, is_short);
         let digit = |base: &u32| {
             let scalar = scalars.signed::<C>(*base as usize);
             scalar.magnitude[0] as i32 * if scalar.negative { -1 } else { 1 }
@@ -295,18 +298,21 @@ impl Members {
             let signed = bases.iter().map(|base| scalars.signed::<C>(*base as usize));
             // The frequent case is apart, so that it is inlined.
             if layout.parts == Parts::One {
-                signed.zip(&mut block[0]).for_each(|(scalar, it)| *it = cutter.biased(&scalar));
+                signed
+                    .zip(&mut block[0])
+                    .for_each(|(scalar, biased)| *biased = cutter.biased(&scalar));
             } else {
                 // Parts that are zero are left out.
                 block.as_flattened_mut().fill(cutter.biased(&Signed::from_i128(0, false)));
-                for (place, scalar) in signed.enumerate() {
+                for (index, scalar) in signed.enumerate() {
                     C::split(layout.parts, &scalar, |part, scalar| {
-                        block[part as usize][place] = cutter.biased(scalar);
+                        block[part as usize][index] = cutter.biased(scalar);
                     });
                 }
             }
             for (column, digits) in (0..).zip(digits.chunks_mut(long.len())) {
-                let (part, window) = (column / layout.windows, lowest + column % layout.windows);
+                let part = column / layout.windows;
+                let window = lowest + column % layout.windows;
                 cutter.digits(&block[part as usize], window, &mut digits[done..]);
             }
         }

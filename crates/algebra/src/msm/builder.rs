@@ -98,7 +98,8 @@ impl<C: MsmCurve> BasesBuilder<C> {
     }
 
     fn bases(self, wants_images: bool) -> Bases<C> {
-        let (plain, tables) = (self.points.finish(wants_images), RwLock::new(None));
+        let plain = self.points.finish(wants_images);
+        let tables = RwLock::new(None);
         Bases { plain, tables, len: self.len, had_long_scalars: false.into() }
     }
 }

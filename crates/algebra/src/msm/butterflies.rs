@@ -14,10 +14,12 @@ pub(super) fn butterflies<C: MsmCurve, A: Adder<C>>(
     parallel::each(batches, |(xs, ys)| {
         let both = xs.iter().zip(&*ys).flat_map(|(x, y)| [x, y]);
         let sources: Vec<A::Point> = both.map(A::pack_any).collect();
-        let (mut sums, mut pairs) = (sources.clone(), Vec::with_capacity(sources.len()));
+        let mut sums = sources.clone();
+        let mut pairs = Vec::with_capacity(sources.len());
         for (first, [x, y]) in (0..).step_by(2).zip(sources.as_chunks().0) {
             for (out, is_difference) in [(first, false), (first + 1, true)] {
-                let (a, b) = (Operand::new(first, false), Operand::new(first + 1, is_difference));
+                let a = Operand::new(first, false);
+                let b = Operand::new(first + 1, is_difference);
                 if A::is_infinity(y) {
                     sums[out as usize] = *x;
                 } else if A::is_infinity(x) {

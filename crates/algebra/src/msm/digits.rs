@@ -194,7 +194,8 @@ impl Cutter {
     #[inline(always)]
     pub(super) fn biased(&self, scalar: &Signed) -> Biased {
         let [a, b, c, d] = scalar.magnitude;
-        let (sign, mut carry) = (u64::from(scalar.negative).wrapping_neg(), scalar.negative);
+        let sign = u64::from(scalar.negative).wrapping_neg();
+        let mut carry = scalar.negative;
         let mut words = [a ^ sign, b ^ sign, c ^ sign, d ^ sign, sign];
         for (word, offset) in words.iter_mut().zip(self.offset) {
             (*word, carry) = word.carrying_add(offset, carry);
@@ -205,7 +206,8 @@ impl Cutter {
     /// The magnitude of a digit is at most 2^(c-1).
     #[inline(always)]
     pub(super) fn digit(&self, scalar: &Biased, window: u32) -> i32 {
-        let (bit, mut bytes) = (window * self.digit_bits, [0; 4]);
+        let bit = window * self.digit_bits;
+        let mut bytes = [0; 4];
         bytes.copy_from_slice(&scalar.as_flattened()[bit as usize / 8..][..4]);
         let bits = i32::from_le_bytes(bytes) >> (bit % 8) & ((1 << self.digit_bits) - 1);
         bits - (1 << (self.digit_bits - 1))
@@ -214,6 +216,9 @@ impl Cutter {
     /// Writes the digit of each scalar.
     #[inline(never)]
     pub(super) fn digits(&self, scalars: &[Biased], window: u32, digits: &mut [i32]) {
-        digits.iter_mut().zip(scalars).for_each(|(digit, it)| *digit = self.digit(it, window));
+        digits
+            .iter_mut()
+            .zip(scalars)
+            .for_each(|(digit, scalar)| *digit = self.digit(scalar, window));
     }
 }

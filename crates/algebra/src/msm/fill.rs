@@ -20,8 +20,8 @@ const TASK_OPERANDS_MIN: usize = 8 << 10;
 
 /// Tasks are as large as they can be if all threads are to have equally many.
 fn task_operands<C: Curve, A: Adder<C>>(operands: usize) -> usize {
-    let (share, max) =
-        (operands.div_ceil(pool::current_num_threads()), task_operands_max::<C, A>());
+    let share = operands.div_ceil(pool::current_num_threads());
+    let max = task_operands_max::<C, A>();
     let even = share.div_ceil(share.div_ceil(max).max(1));
     // Tasks end with whole buckets. Without some room, a few buckets would be left over.
     (even + even / 64).clamp(TASK_OPERANDS_MIN, max)
@@ -50,7 +50,9 @@ pub(super) fn sum_buckets<C: Curve, A: Adder<C>>(
     let mut buckets = Wiped::large_blanks(A::INFINITY, sorted.counts.len());
     let mut chunks = Wiped::blanks(A::INFINITY, parts.iter().filter(|part| part.chunk).count());
     let mut tasks = Vec::with_capacity(parts.len());
-    let (mut rest, mut rest_of_chunks, mut done) = (&mut buckets[..], &mut chunks[..], 0);
+    let mut rest = &mut buckets[..];
+    let mut rest_of_chunks = &mut chunks[..];
+    let mut done = 0;
     for part in &parts {
         let sums = if part.chunk {
             let (sum, rest) = std::mem::take(&mut rest_of_chunks).split_at_mut(1);
@@ -98,10 +100,12 @@ struct Part {
 /// buckets that need additions.
 fn parts(counts: &[u32], size: usize) -> Vec<Part> {
     let mut parts = Vec::new();
-    let (mut operands, mut buckets) = (0..0, 0..0);
+    let mut operands = 0..0;
+    let mut buckets = 0..0;
     let mut groups = 0;
     for (bucket, count) in counts.iter().enumerate() {
-        let (first, end) = (operands.end, operands.end + *count as usize);
+        let first = operands.end;
+        let end = operands.end + *count as usize;
         if end - operands.start > size || groups == GROUPS_MAX {
             parts.push(Part { operands, buckets, chunk: false });
             groups = 0;

@@ -105,7 +105,7 @@ struct Tables<C: Curve, A: Adder<C>> {
 /// Number of multiples in each window. Digits are signed, so 2^(window_bits - 1) are enough. The
 /// last window may need fewer.
 fn window_lens(window_bits: usize) -> impl Iterator<Item = usize> {
-    let len = move |place: usize| 1 << (window_bits - 1).min(SCALAR_BITS - place);
+    let len = move |index: usize| 1 << (window_bits - 1).min(SCALAR_BITS - index);
     (0..=SCALAR_BITS).step_by(window_bits).map(len)
 }
 
@@ -149,7 +149,8 @@ impl<C: Curve, A: Adder<C>> Tables<C, A> {
         let mut carry = 0u32;
         let half = 1u32 << (bits - 1);
         for window in 0..self.window_count() {
-            let (limb, shift) = (window * bits / 64, window * bits % 64);
+            let limb = window * bits / 64;
+            let shift = window * bits % 64;
             let above = u128::from(magnitude.get(limb + 1).copied().unwrap_or(0));
             let rest = ((above << 64 | u128::from(magnitude[limb])) >> shift) as u32;
             let value = rest % (2 * half) + carry;

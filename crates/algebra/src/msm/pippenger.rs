@@ -104,7 +104,8 @@ impl<C: Glv, A: Adder<C>> Tables<C, A> {
         // Fewer bases can take more, because they have images.
         let [all, few] =
             [len, len.min(IMAGED_BASES_MAX)].map(|len| len * imaged_parts(len).count() as usize);
-        let (points, infinite) = (Vec::new(), Vec::new());
+        let points = Vec::new();
+        let infinite = Vec::new();
         let bound = OnceLock::new();
         let imaged = imaged_parts(len);
         let tables = Self { adder, points, bases: len, imaged, infinite, layout: None, bound };
@@ -191,7 +192,8 @@ impl<C: Glv, A: Adder<C>> Tables<C, A> {
     pub(super) fn plain_layout(&self, lengths: &Lengths, split: (Parts, u32)) -> Layout {
         let (parts, digit_bits) = split;
         let windows = lengths.windows(parts, digit_bits);
-        let (bases, images) = (self.bases as u32, self.imaged.count());
+        let bases = self.bases as u32;
+        let images = self.imaged.count();
         Layout { digit_bits, parts, windows, sets: windows, bases, images }
     }
 

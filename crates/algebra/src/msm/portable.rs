@@ -7,7 +7,7 @@ use super::adder::{Adder, Operand, Pair, Sums};
 use crate::curve::{Affine, Curve};
 use crate::field::BaseField;
 use crate::prefetch::prefetch;
-use crate::wiped::{Wiped, wipe_room};
+use crate::wiped::{Wiped, wipe_spare_capacity};
 
 /// How many pairs ahead a point is prefetched. It may come from main memory, and a batch does not
 /// fit into the first-level cache.
@@ -48,8 +48,12 @@ pub(crate) struct Steps<F: BaseField>(pub(super) Vec<Step<F>>);
 
 impl<F: BaseField> Drop for Steps<F> {
     fn drop(&mut self) {
-        let (norm, product) = (F::Prime::ZERO, F::Prime::ZERO);
-        wipe_room(&mut self.0, Step { denominator: F::ZERO, norm, product, kind: Kind::Add });
+        let norm = F::Prime::ZERO;
+        let product = F::Prime::ZERO;
+        wipe_spare_capacity(
+            &mut self.0,
+            Step { denominator: F::ZERO, norm, product, kind: Kind::Add },
+        );
     }
 }
 
@@ -108,17 +112,21 @@ pub(super) fn add_points<F: BaseField>(
 ) -> Sums {
     let mut sources = Wiped::with_capacity(Affine::INFINITY, 2 * len);
     let mut numbers = Wiped::with_capacity(0, len);
-    let mut places = Wiped::with_capacity(Pair::default(), len);
-    for (place, (a, b, out)) in (0u32..).zip(pairs) {
+    let mut indices = Wiped::with_capacity(Pair::default(), len);
+    for (position, (a, b, out)) in (0u32..).zip(pairs) {
         sources.push(a);
         sources.push(b);
         numbers.push(out);
         let operand = |index| Operand::new(index, false);
-        places.push(Pair { a: operand(2 * place), b: operand(2 * place + 1), out: place });
+        indices.push(Pair {
+            a: operand(2 * position),
+            b: operand(2 * position + 1),
+            out: position,
+        });
     }
-    let mut sums = Wiped::blanks(Affine::INFINITY, places.len());
+    let mut sums = Wiped::blanks(Affine::INFINITY, indices.len());
     let infinite =
-        add_batch(&mut Steps(Vec::with_capacity(places.len())), &sources, &places, &mut sums);
+        add_batch(&mut Steps(Vec::with_capacity(indices.len())), &sources, &indices, &mut sums);
     numbers.iter().zip(sums.iter()).for_each(|(out, sum)| put(*out, *sum));
     infinite
 }
@@ -141,7 +149,8 @@ pub(super) fn add_batch<F: BaseField>(
             prefetch(&sources[pair.a.index()]);
             prefetch(&sources[pair.b.index()]);
         }
-        let (a, b) = (&sources[pair.a.index()], &sources[pair.b.index()]);
+        let a = &sources[pair.a.index()];
+        let b = &sources[pair.b.index()];
         step.denominator = b.x.sub(&a.x);
         if step.denominator.is_zero() {
             (step.denominator, step.kind) = same_x(&y_of(sources, pair.a), &y_of(sources, pair.b));
@@ -154,7 +163,8 @@ pub(super) fn add_batch<F: BaseField>(
         before = step;
     }
     let mut inverse = before.product.mul(&before.norm).invert();
-    let (mut slope, mut square) = (F::ZERO, F::ZERO);
+    let mut slope = F::ZERO;
+    let mut square = F::ZERO;
     for (i, (pair, step)) in pairs.iter().zip(steps.iter_mut()).enumerate().rev() {
         if let Some(pair) = i.checked_sub(PREFETCH_AHEAD).and_then(|i| pairs.get(i)) {
             prefetch(&sources[pair.a.index()]);
@@ -168,7 +178,8 @@ pub(super) fn add_batch<F: BaseField>(
             *sum = Affine::INFINITY;
             continue;
         }
-        let (a, b) = (&sources[pair.a.index()], &sources[pair.b.index()]);
+        let a = &sources[pair.a.index()];
+        let b = &sources[pair.b.index()];
         let y = y_of(sources, pair.a);
         let rise =
             if step.kind == Kind::Add { y_of(sources, pair.b).sub(&y) } else { tangent_rise(&a.x) };

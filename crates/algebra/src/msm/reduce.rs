@@ -70,7 +70,8 @@ pub(super) fn weighted_sums<C: Curve, A: Adder<C>>(
 
 /// `1 S_1 + 2 S_2 + …`, computed with running sums.
 fn ascending<C: Curve, A: Adder<C>>(sums: &[A::Point]) -> Xyzz<C::Field> {
-    let (mut running, mut total) = (Xyzz::INFINITY, Xyzz::INFINITY);
+    let mut running = Xyzz::INFINITY;
+    let mut total = Xyzz::INFINITY;
     for sum in sums.iter().rev() {
         if !A::is_infinity(sum) {
             running = running.add(&Xyzz::from_affine(&A::unpack(sum)));

@@ -49,13 +49,14 @@ impl ScalarView<'_> {
     }
 
     #[inline(always)]
-    pub(super) fn signed<C: Curve>(&self, place: usize) -> Signed {
-        let (run, listed) = (self.run.len(), self.listed.len());
-        let value = match place.checked_sub(run + listed) {
-            Some(place) => return Signed::new::<C>(&self.rest[place]),
-            None if place < run => integer_from_bytes(&self.values[self.run.start + place]),
+    pub(super) fn signed<C: Curve>(&self, position: usize) -> Signed {
+        let run = self.run.len();
+        let listed = self.listed.len();
+        let value = match position.checked_sub(run + listed) {
+            Some(position) => return Signed::new::<C>(&self.rest[position]),
+            None if position < run => integer_from_bytes(&self.values[self.run.start + position]),
             None => {
-                let index = self.listed[place - run] as usize;
+                let index = self.listed[position - run] as usize;
                 let sum = || &self.sums[index - self.values.len()];
                 integer_from_bytes(self.values.get(index).unwrap_or_else(sum))
             }
@@ -79,8 +80,8 @@ impl<'a> Scalars<'a> {
     pub(super) fn new<C: Curve>(values: &'a ScalarView<'a>, skipped: &[u32]) -> Self {
         let mut bits = Wiped::blanks(0, values.len());
         bits.par_chunks_mut(TASK_LEN).enumerate().for_each(|(task, bits)| {
-            for (place, bits) in (task * TASK_LEN..).zip(bits) {
-                *bits = values.signed::<C>(place).bits() as u8;
+            for (index, bits) in (task * TASK_LEN..).zip(bits) {
+                *bits = values.signed::<C>(index).bits() as u8;
             }
         });
         let skipped = skipped.iter().map(|base| *base as usize).filter(|base| *base < values.len());

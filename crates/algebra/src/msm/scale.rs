@@ -139,7 +139,8 @@ impl<C: Split, A: Adder<C>> Rows<C, A> {
     fn new(adder: A, len: usize, rows: usize) -> Self {
         let mut points = Vec::with_capacity((1 + rows) * len);
         points.resize(len, A::INFINITY);
-        let (pairs, sums) = (Vec::with_capacity(len), vec![A::INFINITY; len]);
+        let pairs = Vec::with_capacity(len);
+        let sums = vec![A::INFINITY; len];
         Self { adder, len, points, pairs, sums, scratch: A::scratch() }
     }
 

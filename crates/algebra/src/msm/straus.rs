@@ -53,10 +53,10 @@ where
     let mut halves = Wiped::with_capacity(blank, 2 * terms.len());
     for (point, scalar) in terms {
         let mut multiples = [Xyzz::from_jacobian([point.x, point.y, point.z]); MULTIPLES];
-        for place in 1..MULTIPLES {
-            multiples[place] = match place % 2 {
-                1 => multiples[place / 2].double(),
-                _ => multiples[place - 1].add(&multiples[0]),
+        for index in 1..MULTIPLES {
+            multiples[index] = match index % 2 {
+                1 => multiples[index / 2].double(),
+                _ => multiples[index - 1].add(&multiples[0]),
             };
         }
         C::split(Parts::Two, &Signed::new::<C>(&scalar.into_bigint().0), |part, half| {
@@ -65,11 +65,11 @@ where
         });
     }
     let mut sum = Xyzz::INFINITY;
-    for place in (0..DIGITS).rev() {
+    for index in (0..DIGITS).rev() {
         sum = (0..DIGIT_BITS).fold(sum, |sum, _| sum.double());
         for Half { digits, multiples } in halves.iter() {
-            if let Some(multiple) = usize::from(digits[place].unsigned_abs()).checked_sub(1) {
-                sum = sum.add(&multiples[multiple].negated_if(digits[place] < 0));
+            if let Some(multiple) = usize::from(digits[index].unsigned_abs()).checked_sub(1) {
+                sum = sum.add(&multiples[multiple].negated_if(digits[index] < 0));
             }
         }
     }
@@ -84,8 +84,8 @@ fn digits(half: &Signed) -> [i8; DIGITS] {
     let [low, high, ..] = half.magnitude;
     let raised = (u128::from(high) << 64 | u128::from(low)) + OFFSET;
     let sign = 1 - 2 * i8::from(half.negative);
-    std::array::from_fn(|place| {
-        let digit = |number: u128| (number >> (DIGIT_BITS * place) & 15) as i8;
+    std::array::from_fn(|index| {
+        let digit = |number: u128| (number >> (DIGIT_BITS * index) & 15) as i8;
         sign * (digit(raised) - digit(OFFSET))
     })
 }

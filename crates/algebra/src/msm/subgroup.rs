@@ -74,7 +74,8 @@ fn round<C: MsmCurve, A: Adder<C>>(
     sum(points, &members, &mut buckets);
     let groups = DIGITS.map(|digit| {
         let factors = (0..BUCKETS).map(|bucket| (bucket, bucket / digit % 3));
-        let used = factors.filter(|(bucket, it)| *it != 0 && !A::is_infinity(&buckets[*bucket]));
+        let used =
+            factors.filter(|(bucket, factor)| *factor != 0 && !A::is_infinity(&buckets[*bucket]));
         used.map(|(bucket, factor)| Operand::new(bucket as u32, factor == 2)).collect()
     });
     let mut sums = [A::INFINITY; DIGITS.len()];

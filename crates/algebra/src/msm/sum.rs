@@ -10,7 +10,7 @@ use std::sync::{Mutex, PoisonError};
 
 use super::adder::{Adder, Operand, Pair, RUN_MAX, Run, Sums};
 use crate::curve::Curve;
-use crate::wiped::{make_room, wipe_room};
+use crate::wiped::{make_space, wipe_spare_capacity};
 
 /// Buffers that are reused for sums of groups.
 pub(super) struct Workspace<C: Curve, A: Adder<C>> {
@@ -33,11 +33,11 @@ impl<C: Curve, A: Adder<C>> Drop for Workspace<C, A> {
     /// Partial sums and the order of additions reveal information about the scalars, so they are
     /// wiped. The scratch buffer wipes itself.
     fn drop(&mut self) {
-        wipe_room(&mut self.current, A::INFINITY);
-        wipe_room(&mut self.next, A::INFINITY);
-        wipe_room(&mut self.pairs, Pair::default());
-        wipe_room(&mut self.groups, Run::default());
-        wipe_room(&mut self.runs, Run::default());
+        wipe_spare_capacity(&mut self.current, A::INFINITY);
+        wipe_spare_capacity(&mut self.next, A::INFINITY);
+        wipe_spare_capacity(&mut self.pairs, Pair::default());
+        wipe_spare_capacity(&mut self.groups, Run::default());
+        wipe_spare_capacity(&mut self.runs, Run::default());
     }
 }
 
@@ -82,12 +82,13 @@ impl<C: Curve, A: Adder<C>> Workspace<C, A> {
     ) {
         assert_eq!(counts.len(), sums.len());
         self.groups.clear();
-        make_room(
+        make_space(
             &mut self.groups,
             counts.iter().filter(|count| **count > 1).count(),
             Run::default(),
         );
-        let (mut start, mut halves) = (0u32, 0usize);
+        let mut start = 0u32;
+        let mut halves = 0usize;
         for (out, (count, sum)) in counts.iter().zip(sums.iter_mut()).enumerate() {
             match *count {
                 0 => *sum = A::INFINITY,
@@ -103,7 +104,7 @@ impl<C: Curve, A: Adder<C>> Workspace<C, A> {
         let mut finite = if A::SUMS_RUNS {
             self.round_of_runs(adder, sources, operands)
         } else {
-            self.make_room_for(halves);
+            self.make_space_for(halves);
             self.first_round(adder, sources, operands)
         };
         while !self.groups.is_empty() {
@@ -113,32 +114,33 @@ impl<C: Curve, A: Adder<C>> Workspace<C, A> {
     }
 
     /// Makes room for a first round with so many results, and for the later rounds.
-    fn make_room_for(&mut self, results: usize) {
+    fn make_space_for(&mut self, results: usize) {
         // A group with one result is done, and each other group loses one in the next round.
         let groups = self.groups.len();
         let later = (results.div_ceil(2) + groups).min(results - groups);
         for (points, len) in [(&mut self.current, results), (&mut self.next, later)] {
-            make_room(points, len, A::INFINITY);
+            make_space(points, len, A::INFINITY);
             points.resize(len.max(points.len()), A::INFINITY);
         }
-        make_room(&mut self.pairs, results, Pair::default());
+        make_space(&mut self.pairs, results, Pair::default());
     }
 
     /// Sums the operands in runs, from the sources to `current`.
     fn round_of_runs(&mut self, adder: A, sources: &[A::Point], operands: &[Operand]) -> Sums {
         let len_max = (operands.len() / RUNS_MIN).clamp(4, RUN_MAX) as u32;
         // A counting sort, which puts the longest first.
-        let (mut places, mut count) = ([0; RUN_MAX + 1], 0);
-        for_runs(&self.groups, len_max, |run| places[run.len as usize] += 1);
-        for place in places.iter_mut().rev() {
-            count += std::mem::replace(place, count);
+        let mut indices = [0; RUN_MAX + 1];
+        let mut count = 0;
+        for_runs(&self.groups, len_max, |run| indices[run.len as usize] += 1);
+        for index in indices.iter_mut().rev() {
+            count += std::mem::replace(index, count);
         }
-        self.make_room_for(count);
-        make_room(&mut self.runs, count, Run::default());
+        self.make_space_for(count);
+        make_space(&mut self.runs, count, Run::default());
         self.runs.resize(count, Run::default());
         for_runs(&self.groups, len_max, |run| {
-            self.runs[places[run.len as usize]] = run;
-            places[run.len as usize] += 1;
+            self.runs[indices[run.len as usize]] = run;
+            indices[run.len as usize] += 1;
         });
         let sum =
             |runs| adder.sum_runs(&mut self.scratch, sources, operands, runs, &mut self.current);
@@ -192,7 +194,8 @@ impl<C: Curve, A: Adder<C>> Workspace<C, A> {
 
     /// Adds neighbours in `current`, writes the sums to `next`, and swaps the two.
     fn later_round(&mut self, adder: A, sums: Sums) -> Sums {
-        let (current, next) = (&self.current, &mut self.next);
+        let current = &self.current;
+        let next = &mut self.next;
         let mut position = 0u32;
         for group in &mut self.groups {
             let Run { start, len, .. } = *group;
@@ -207,7 +210,8 @@ impl<C: Curve, A: Adder<C>> Workspace<C, A> {
         // Infinite points are rare. They are earlier sums of opposite points.
         if sums == Sums::SomeInfinite {
             self.pairs.retain(|Pair { a, b, out }| {
-                let (a, b) = (&current[a.index()], &current[b.index()]);
+                let a = &current[a.index()];
+                let b = &current[b.index()];
                 next[*out as usize] = if A::is_infinity(a) { *b } else { *a };
                 !A::is_infinity(a) && !A::is_infinity(b)
             });
@@ -242,10 +246,10 @@ impl<C: Curve, A: Adder<C>> Default for Workspaces<C, A> {
 impl<C: Curve, A: Adder<C>> Workspaces<C, A> {
     pub(super) fn enter<T>(&self, work: impl FnOnce(&mut Workspace<C, A>) -> T) -> T {
         let free = || self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let room = free().pop();
-        let mut room = room.unwrap_or_else(Workspace::new);
-        let result = work(&mut room);
-        free().push(room);
+        let capacity = free().pop();
+        let mut capacity = capacity.unwrap_or_else(Workspace::new);
+        let result = work(&mut capacity);
+        free().push(capacity);
         result
     }
 }

@@ -93,12 +93,14 @@ impl<C: MsmCurve, A: Adder<C>> ChunkedMsm<C> for Packed<C, A> {
         let len = self.points.len();
         // The endomorphism is correct only in the subgroup, so the scalars stay whole.
         let tables = Tables::<C, A>::plain(self.adder, std::mem::take(&mut self.points), false);
-        let (infinite, mut sums) = (tables.infinite(), Vec::new());
+        let infinite = tables.infinite();
+        let mut sums = Vec::new();
         let lengths = Lengths::uniform(len - infinite.len(), RANDOM_BITS);
         let bits = lengths.cheapest(Parts::One).1.min(WINDOW_BITS_MAX);
         if !lengths.are_all_zero() {
             let layout = tables.plain_layout(&lengths, (Parts::One, bits));
-            let (sort, once) = (|| factors.sort::<C>(&layout, infinite), OnceCell::new());
+            let sort = || factors.sort::<C>(&layout, infinite);
+            let once = OnceCell::new();
             let is_whole = len == factors.len() && infinite.is_empty();
             let sorted = if is_whole { &factors.sorted } else { &once }.get_or_init(sort);
             let buckets = tables.fill(sorted, &self.workspaces);

@@ -89,8 +89,8 @@ fn multiply<F: Scalar>(a: &mut [F], b: &[F]) {
 
 fn integers<F: Scalar>(a: &[F], b: &[F], value: impl Fn(F, F) -> F + Sync) -> Wiped<Integer> {
     let mut integers = Wiped::blanks([0; 4], a.len());
-    let places = integers.par_iter_mut().zip(a).zip(b).with_min_len(TASK_LEN);
-    places.for_each(|((integer, a), b)| *integer = value(*a, *b).integer());
+    let indices = integers.par_iter_mut().zip(a).zip(b).with_min_len(TASK_LEN);
+    indices.for_each(|((integer, a), b)| *integer = value(*a, *b).integer());
     integers
 }
 
@@ -121,10 +121,10 @@ impl<F: Scalar> Portable<F> {
 
     /// Reorders values from the order of the roots' powers to that of the leaves, or back.
     fn bit_reverse_permute(&self, values: &mut [F]) {
-        for place in 0..values.len() {
-            let other = bit_reverse(place, self.log);
-            if place < other {
-                values.swap(place, other);
+        for index in 0..values.len() {
+            let other = bit_reverse(index, self.log);
+            if index < other {
+                values.swap(index, other);
             }
         }
     }

@@ -25,17 +25,21 @@ fn wiped<F: super::Scalar>(values: &[F::Prime]) -> Wiped<F> {
 
 /// The results of all NTTs, from their definitions.
 fn by_arkworks<P: PrimeField>(a: &[P], b: &[P], c: &[P]) -> [Vec<P>; 5] {
-    let (size, n) = (a.len(), P::from(a.len() as u64));
-    let [own, twice] = [size, 2 * size].map(|it| Radix2EvaluationDomain::<P>::new(it).unwrap());
+    let size = a.len();
+    let n = P::from(a.len() as u64);
+    let [own, twice] = [size, 2 * size].map(|len| Radix2EvaluationDomain::<P>::new(len).unwrap());
     let coefficients = [a, b, c].map(|values| own.ifft(values));
-    let [x, y, z] = coefficients.each_ref().map(|it| twice.fft(it));
+    let [x, y, z] = coefficients.each_ref().map(|polynomial| twice.fft(polynomial));
     let product: Vec<P> = x.iter().zip(&y).map(|(x, y)| *x * y).collect();
     let [da, db] = [0, 1].map(|i| {
-        let terms = (0u64..).zip(&coefficients[i]).map(|(degree, it)| n * P::from(degree) * it);
+        let terms = (0u64..)
+            .zip(&coefficients[i])
+            .map(|(degree, coefficient)| n * P::from(degree) * coefficient);
         own.fft(&terms.collect::<Vec<P>>())
     });
-    let by_leaf =
-        |at: &dyn Fn(usize) -> P| (0..size).map(|it| at(bit_reverse(it, size.ilog2()))).collect();
+    let by_leaf = |at: &dyn Fn(usize) -> P| {
+        (0..size).map(|index| at(bit_reverse(index, size.ilog2()))).collect()
+    };
     [
         twice.ifft(&product)[size..2 * size - 1].to_vec(),
         by_leaf(&|i| product[2 * i + 1] - z[2 * i + 1]),
@@ -167,14 +171,14 @@ fn derivatives_are_right<F: super::Scalar>(scalar: impl Fn(u64) -> F) {
         let omega = F::psi(log) * F::psi(log);
         let powers = std::iter::successors(Some(F::ONE), |power| Some(*power * omega));
         let powers: Vec<F> = powers.take(size).collect();
-        let at = |place: usize, factor: &dyn Fn(usize) -> F| {
-            let term = |(k, it): (usize, F)| it * factor(k) * powers[place * k % size];
+        let at = |position: usize, factor: &dyn Fn(usize) -> F| {
+            let term = |(k, value): (usize, F)| value * factor(k) * powers[position * k % size];
             terms.into_iter().map(term).fold(F::ZERO, |sum, term| sum + term)
         };
-        let values: Vec<F> = (0..size).map(|place| at(place, &|_| F::ONE)).collect();
+        let values: Vec<F> = (0..size).map(|position| at(position, &|_| F::ONE)).collect();
         let times = |degree: usize| F::from_prime(((size * degree) as u64).into());
         let expected: Vec<_> =
-            (0..size).map(|it| at(bit_reverse(it, log), &times).words()).collect();
+            (0..size).map(|index| at(bit_reverse(index, log), &times).words()).collect();
         for instructions in [Instructions::Portable, Instructions::Avx2, Instructions::Best] {
             let found = Domain::<F>::for_rows(size, instructions).unwrap().derivative(&values);
             assert!(found.iter().map(F::words).eq(expected.clone()), "2^{log}, {instructions:?}");

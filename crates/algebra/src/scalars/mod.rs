@@ -12,9 +12,9 @@ use crate::simd::{Lazy, Simd as _, Work};
 /// for the processor's instructions.
 pub trait ScalarWork {
     /// The result.
-    type Made;
+    type Output;
     /// Does the work with the given operations.
-    fn run<S: ScalarSimd>(self, simd: S) -> Self::Made;
+    fn run<S: ScalarSimd>(self, simd: S) -> Self::Output;
 }
 
 /// The operations on eight scalars.
@@ -49,7 +49,7 @@ pub trait ScalarSimd: Copy {
 }
 
 /// Runs the work with vector instructions. Returns `None` if the processor has none that help.
-pub fn with_vectors<W: ScalarWork>(work: W) -> Option<W::Made> {
+pub fn with_vectors<W: ScalarWork>(work: W) -> Option<W::Output> {
     with_kernel!(Prime, Instructions::Best, |simd, _| simd.with_instructions(On(simd, work)))
 }
 
@@ -59,10 +59,10 @@ type Prime = ark_bls12_381::Fr;
 struct On<S, W>(S, W);
 
 impl<S: Lazy<Lanes: 'static, Element: Packed<Field = Prime>>, W: ScalarWork> Work for On<S, W> {
-    type Output = W::Made;
+    type Output = W::Output;
 
     #[inline(always)]
-    fn run(self) -> W::Made {
+    fn run(self) -> W::Output {
         self.1.run(Operations(self.0))
     }
 }
@@ -120,7 +120,7 @@ mod tests {
     struct Example<'a>([[&'a Scalar; 8]; 4]);
 
     impl ScalarWork for Example<'_> {
-        type Made = [Scalar; 8];
+        type Output = [Scalar; 8];
 
         #[inline(always)]
         fn run<S: ScalarSimd>(self, simd: S) -> [Scalar; 8] {
@@ -143,7 +143,7 @@ mod tests {
             scalars.extend([power, power - Scalar::ONE, -power]);
         }
         for (shift, first) in scalars.iter().enumerate() {
-            let at = |place: usize| &scalars[(shift + place) % scalars.len()];
+            let at = |index: usize| &scalars[(shift + index) % scalars.len()];
             let factors = [0, 3, 7, 11].map(|side| std::array::from_fn(|lane| at(side * lane)));
             let results = with_vectors(Example(factors)).unwrap();
             for (lane, result) in results.iter().enumerate() {

@@ -44,12 +44,14 @@ fn assert_is_arkworks<F: Reference, S: Simd<Element: Packed<Field = F::Ours>>>(
     factor: impl Fn(&S::Lanes) -> S::Lanes,
 ) {
     for_cases::<F>(|x, y| {
-        let (a, b) = (&gathered(simd, x), &gathered(simd, y));
+        let a = &gathered(simd, x);
+        let b = &gathered(simd, y);
         let is = |lanes: S::Lanes, expected: &dyn Fn(usize) -> F| {
             assert_eq!(scattered(simd, &lanes), from_fn(|i| expected(i).ours()), "{x:?}, {y:?}");
         };
         let reduced = |lanes: S::Lanes| simd.weakly_reduced(&lanes);
-        let (difference, other) = (simd.sub::<2>(a, b), simd.sub::<2>(b, a));
+        let difference = simd.sub::<2>(a, b);
+        let other = simd.sub::<2>(b, a);
         is(*a, &|i| x[i]);
         is(simd.mul(a, b), &|i| x[i] * y[i]);
         is(simd.mul_add(a, b, b, b), &|i| (x[i] + y[i]) * y[i]);
@@ -57,7 +59,8 @@ fn assert_is_arkworks<F: Reference, S: Simd<Element: Packed<Field = F::Ours>>>(
         is(reduced(difference), &|i| x[i] - y[i]);
         is(reduced(simd.sub::<1>(a, a)), &|_| F::ZERO);
         is(reduced(simd.sub_twice::<6>(a, b, &other)), &|i| (x[i] - y[i]).double() - y[i]);
-        let (c, d) = (&factor(&difference), &factor(&other));
+        let c = &factor(&difference);
+        let d = &factor(&other);
         is(simd.mul(c, c), &|i| (x[i] - y[i]).square());
         is(simd.mul_add(c, d, c, d), &|i| -(x[i] - y[i]).square().double());
         let mut out = *a;
@@ -85,7 +88,7 @@ fn assert_inverts<F: Reference, S: Simd<Element: Packed<Field = F::Ours>>>(simd:
     for_cases::<F>(|x, _| {
         let inverses = simd.inverses(&gathered(simd, x)).map(|lanes| scattered(simd, &lanes));
         let has_zero = x.contains(&F::ZERO);
-        assert_eq!(inverses, (!has_zero).then(|| x.map(|it| it.inverse().unwrap().ours())));
+        assert_eq!(inverses, (!has_zero).then(|| x.map(|value| value.inverse().unwrap().ours())));
     });
 }
 
@@ -96,11 +99,13 @@ where
 {
     assert_is_arkworks::<F, S>(simd, |difference| simd.carried(difference));
     for_cases::<F>(|x, y| {
-        let [a, b] = [x, y].map(|it| simd.lanes_of(it.map(|it| it.words()).each_ref()));
+        let [a, b] =
+            [x, y].map(|values| simd.lanes_of(values.map(|value| value.words()).each_ref()));
         let is = |lanes: S::Lanes, expected: &dyn Fn(usize) -> F| {
             assert_eq!(simd.numbers_of(&lanes), from_fn(|i| expected(i).words()), "{x:?}, {y:?}");
         };
-        let (difference, mut out) = (simd.lazy_sub::<16>(&a, &b), S::ZERO);
+        let difference = simd.lazy_sub::<16>(&a, &b);
+        let mut out = S::ZERO;
         is(a, &|i| x[i]);
         is(simd.weakly_reduced(&simd.lazy_add(&difference, &b)), &|i| x[i]);
         simd.set_lazy_product(&mut out, &difference, &gathered(simd, y));
@@ -125,9 +130,9 @@ fn assert_packs<F: Reference, E: Packed<Field = F::Ours>>(is_reduced: impl Fn(&E
 fn assert_packs_254<F: Reference<Ours = F> + Prime254>() {
     let top = F::MODULUS[3];
     #[cfg(target_arch = "x86_64")]
-    assert_packs::<F, ifma::memory::narrow::Element<F>>(|it| it.words()[3] <= top);
-    assert_packs::<F, fma::memory::narrow::Element<F>>(|it| {
-        it.words()[3].abs_diff(fma::memory::narrow::OFFSET[3]) <= top / 2 + 1
+    assert_packs::<F, ifma::memory::narrow::Element<F>>(|element| element.words()[3] <= top);
+    assert_packs::<F, fma::memory::narrow::Element<F>>(|element| {
+        element.words()[3].abs_diff(fma::memory::narrow::OFFSET[3]) <= top / 2 + 1
     });
 }
 
@@ -171,7 +176,8 @@ fn assert_extreme_limbs_multiply<S: Simd<Element: Packed<Field = blst_fp>>>(simd
 fn assert_reduces_at_multiples<S: Simd<Element: Packed<Field = blst_fp>>>(simd: S) {
     let unit = ark_bls12_381::Fq::from(2).pow([8 * 52]).inverse().unwrap();
     let elements = from_fn(|i| if i % 2 == 0 { unit } else { ark_bls12_381::Fq::ZERO });
-    let (modulus, offsets) = (simd.sub::<1>(&S::ZERO, &S::ZERO), gathered(simd, elements));
+    let modulus = simd.sub::<1>(&S::ZERO, &S::ZERO);
+    let offsets = gathered(simd, elements);
     let mut multiple = S::ZERO;
     for n in 1..1000 {
         multiple = simd.add(&multiple, &modulus);

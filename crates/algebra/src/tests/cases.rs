@@ -82,11 +82,11 @@ pub(crate) trait Reference: Field {
 }
 
 macro_rules! references {
-    ($($field:ty => $ours:ty, |$it:ident| $converted:expr;)*) => {$(
+    ($($field:ty => $ours:ty, |$value:ident| $converted:expr;)*) => {$(
         impl Reference for $field {
             type Ours = $ours;
             fn ours(self) -> $ours {
-                let $it = self;
+                let $value = self;
                 $converted
             }
         }
@@ -94,10 +94,10 @@ macro_rules! references {
 }
 
 references! {
-    ark_bn254::Fq => Self, |it| it;
-    ark_bn254::Fq2 => Self, |it| it;
-    ark_bn254::Fr => Self, |it| it;
-    ark_bls12_381::Fq => blst_fp, |it| blst_fp { l: it.0.0 };
-    ark_bls12_381::Fq2 => blst_fp2, |it| blst_fp2 { fp: [it.c0.ours(), it.c1.ours()] };
-    ark_bls12_381::Fr => Self, |it| it;
+    ark_bn254::Fq => Self, |value| value;
+    ark_bn254::Fq2 => Self, |value| value;
+    ark_bn254::Fr => Self, |value| value;
+    ark_bls12_381::Fq => blst_fp, |value| blst_fp { l: value.0.0 };
+    ark_bls12_381::Fq2 => blst_fp2, |value| blst_fp2 { fp: [value.c0.ours(), value.c1.ours()] };
+    ark_bls12_381::Fr => Self, |value| value;
 }

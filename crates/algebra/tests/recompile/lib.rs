@@ -22,7 +22,9 @@ fn items(file: &Path) -> String {
     let text = std::fs::read_to_string(file).expect("the file exists");
     // This tells cargo that the caller depends on the file.
     let mut code = format!("const _: &str = include_str!({file:?});\n");
-    for line in text.lines().filter(|line| !DROPPED.iter().any(|it| line.trim().starts_with(it))) {
+    for line in
+        text.lines().filter(|line| !DROPPED.iter().any(|prefix| line.trim().starts_with(prefix)))
+    {
         code += &match line.strip_suffix(';').and_then(|line| line.split_once("mod ")) {
             Some((_, "memory" | "arch")) => continue,
             Some((visibility, name)) => {

@@ -57,11 +57,12 @@ impl Circuit<Scalar> for MixedCircuit {
             inputs.push((cs.alloc_input(|| "input", given(value))?, value));
         }
         let mut last = *inputs.last().unwrap();
-        for place in 0..self.constraints {
-            let input = inputs[place % inputs.len()];
-            let (big, small) = (Scalar::from(0x1234_5678).square(), Scalar::from(3));
+        for location in 0..self.constraints {
+            let input = inputs[location % inputs.len()];
+            let big = Scalar::from(0x1234_5678).square();
+            let small = Scalar::from(3);
             // Linear combinations of (variable, coefficient), and the value of C's own variable.
-            let (a, b, constant) = match place % 6 {
+            let (a, b, constant) = match location % 6 {
                 0 => (vec![(last, Scalar::ONE)], vec![(last, Scalar::ONE)], false),
                 1 => (
                     vec![(last, small), (input, -Scalar::ONE), (one, big)],
@@ -89,7 +90,7 @@ impl Circuit<Scalar> for MixedCircuit {
                 })
             };
             let mut product = value(&a).zip(value(&b)).map(|(a, b)| a * b);
-            if self.broken == Some(place) {
+            if self.broken == Some(location) {
                 product = product.map(|product| product + Scalar::ONE);
             }
             if constant {
@@ -97,7 +98,7 @@ impl Circuit<Scalar> for MixedCircuit {
             } else {
                 let result = cs.alloc(|| "result", given(product))?;
                 cs.enforce(
-                    || format!("motley {place}"),
+                    || format!("motley {location}"),
                     |_| combination(&a),
                     |_| combination(&b),
                     |lc| lc + result,
@@ -145,7 +146,8 @@ fn assert_bellmans<C: Circuit<Scalar> + Clone + Sync>(
     let best = laid_out(blank.clone(), parameters, Instructions::Best);
     let portable = laid_out(blank, parameters, Instructions::Portable);
     // With these, the proof is not blinded.
-    let (t, u) = (Scalar::ONE, Scalar::ZERO);
+    let t = Scalar::ONE;
+    let u = Scalar::ZERO;
     let expected = create_proof(circuit.clone(), parameters, u, u).unwrap();
     for (prover, tables) in [(&best, false), (&best, true), (&portable, false), (&portable, true)] {
         if tables {
@@ -275,8 +277,8 @@ fn a_key_whose_delta_is_the_identity_is_refused() {
 
 #[test]
 fn a_bad_point_in_a_key_of_bellman_gives_no_proof() {
-    type Place<P> = fn(&mut Parameters<Bls12>) -> &mut P;
-    let in_g1: [Place<G1Affine>; 7] = [
+    type Location<P> = fn(&mut Parameters<Bls12>) -> &mut P;
+    let in_g1: [Location<G1Affine>; 7] = [
         |key| &mut key.vk.alpha_g1,
         |key| &mut key.vk.beta_g1,
         |key| &mut key.vk.delta_g1,
@@ -285,19 +287,20 @@ fn a_bad_point_in_a_key_of_bellman_gives_no_proof() {
         |key| &mut Arc::make_mut(&mut key.l)[0],
         |key| &mut Arc::make_mut(&mut key.h)[0],
     ];
-    let in_g2: [Place<G2Affine>; 4] = [
+    let in_g2: [Location<G2Affine>; 4] = [
         |key| &mut key.vk.beta_g2,
         |key| &mut key.vk.gamma_g2,
         |key| &mut key.vk.delta_g2,
         |key| &mut Arc::make_mut(&mut key.b_g2)[0],
     ];
-    fn each<P>(places: &[Place<P>], damaged: impl Fn(&P) -> Vec<P>) {
+    fn each<P>(locations: &[Location<P>], damaged: impl Fn(&P) -> Vec<P>) {
         let circuit = MixedCircuit::new(5, 1);
         let sound = key(&circuit, 18);
-        for (number, place) in places.iter().enumerate() {
-            let (mut key, rng) = (sound.clone(), &mut ChaCha20Rng::seed_from_u64(19));
-            for point in damaged(place(&mut key)) {
-                *place(&mut key) = point;
+        for (number, location) in locations.iter().enumerate() {
+            let mut key = sound.clone();
+            let rng = &mut ChaCha20Rng::seed_from_u64(19);
+            for point in damaged(location(&mut key)) {
+                *location(&mut key) = point;
                 let prover = Prover::new(circuit.blank(), &key).unwrap();
                 let made = prover.prove(circuit.clone(), rng, &Stop::new());
                 assert!(matches!(made, Err(ProveError::OtherCircuit)), "{number}");
@@ -315,7 +318,8 @@ fn a_proof_can_be_given_up_before_every_phase_and_not_after_the_last() {
     let one_thread = rayon::ThreadPoolBuilder::new().num_threads(1).build().unwrap();
     // The prover reads the clock at the beginning and at the end of each of seven chunks of work.
     let stopped_at = |wanted: usize| {
-        let (stop, asked) = (Stop::new(), AtomicUsize::new(0));
+        let stop = Stop::new();
+        let asked = AtomicUsize::new(0);
         let clock = || {
             if asked.fetch_add(1, Ordering::Relaxed) == wanted {
                 stop.stop();
@@ -329,7 +333,8 @@ fn a_proof_can_be_given_up_before_every_phase_and_not_after_the_last() {
     };
     let (_, finished, all) = stopped_at(usize::MAX);
     assert!(finished);
-    let (stop, mut rng) = (Stop::new(), ChaCha20Rng::seed_from_u64(13));
+    let stop = Stop::new();
+    let mut rng = ChaCha20Rng::seed_from_u64(13);
     stop.stop();
     let never_asked = || -> Duration { panic!("the first phase has begun") };
     let result =
@@ -370,7 +375,8 @@ fn a_blinded_proof_holds_and_has_other_points() {
     let key = laid_out(circuit.blank(), &parameters, Instructions::Best);
     let with = |t, u| blinded(&key, circuit.clone(), t, u);
     let public_inputs = crate::values_of(circuit.clone()).unwrap()[1..=2].to_vec();
-    let (one, zero) = (Scalar::ONE, Scalar::ZERO);
+    let one = Scalar::ONE;
+    let zero = Scalar::ZERO;
     let plain = with(one, zero);
     let verifier = prepare_verifying_key(&parameters.vk);
     let two = one.double();

@@ -86,13 +86,13 @@ fn an_unconstrained_variable_is_refused_as_bellman_refuses_it() {
 
 #[test]
 fn a_gamma_or_delta_of_zero_is_refused_and_other_zeros_are_not() {
-    for (place, refused) in [(0, false), (1, false), (2, true), (3, true)] {
+    for (index, refused) in [(0, false), (1, false), (2, true), (3, true)] {
         let mut toxic = toxic(5);
-        toxic.scalars[place] = Scalar::ZERO;
+        toxic.scalars[index] = Scalar::ZERO;
         assert_eq!(
             both(synthetic(1, 6), generators(), &toxic).is_err(),
             refused,
-            "toxic value {place}"
+            "toxic value {index}"
         );
     }
 }
@@ -110,7 +110,8 @@ fn a_key_whose_delta_is_its_gamma_or_the_generator_is_refused_since_it_lets_anyb
     let refusal = |key: &Parameters<Bls12>| Verifier::new(&key.vk).err();
     let key = made(Scalar::from(5), Scalar::from(5));
     let honest = create_proof(circuit.clone(), &key, Scalar::from(3), Scalar::from(4)).unwrap();
-    let (proved, other) = (circuit.public_inputs()[0], Scalar::from(0xdead));
+    let proved = circuit.public_inputs()[0];
+    let other = Scalar::from(0xdead);
     let c = (honest.c + key.vk.ic[1] * (proved - other)).to_affine();
     let forged = Proof { c, ..honest };
     verify_proof(&prepare_verifying_key(&key.vk), &forged, &[other]).unwrap();

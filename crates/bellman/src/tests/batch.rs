@@ -107,7 +107,8 @@ fn bad_g1(is_on_curve: bool) -> [u8; 48] {
 }
 
 fn spoil((proof, inputs): &Proven, way: Spoiled) -> Proven {
-    let (mut bytes, mut inputs) = (*proof.as_bytes(), inputs.clone());
+    let mut bytes = *proof.as_bytes();
+    let mut inputs = inputs.clone();
     match way {
         Spoiled::NotAtAll => {}
         Spoiled::OtherInput => inputs[0] = Scalar::from(1234),
@@ -139,16 +140,16 @@ fn honest_proofs_hold_in_batches_of_every_size() {
 #[test]
 fn one_bad_proof_is_found_at_every_place_and_spoils_no_other() {
     let fixture = shared();
-    for place in 0..fixture.proofs.len() {
+    for index in 0..fixture.proofs.len() {
         for way in WAYS {
             let mut proofs = fixture.proofs.clone();
-            proofs[place] = spoil(&proofs[place], way);
+            proofs[index] = spoil(&proofs[index], way);
             let verdicts = verdicts(fixture, &proofs);
             for (other, verdict) in verdicts.iter().enumerate() {
                 assert_eq!(
                     *verdict == Ok(true),
-                    other != place,
-                    "{way:?} at {place}: {other} is {verdict:?}"
+                    other != index,
+                    "{way:?} at {index}: {other} is {verdict:?}"
                 );
             }
         }
@@ -179,18 +180,18 @@ fn errors_name_what_is_wrong_as_a_single_check_names_it() {
 fn false_proofs_that_make_up_for_each_other_are_both_found() {
     let fixture = shared();
     let mut proofs = fixture.proofs.clone();
-    for (place, sign) in [(1, Scalar::ONE), (6, -Scalar::ONE)] {
-        let bytes = *proofs[place].0.as_bytes();
+    for (index, sign) in [(1, Scalar::ONE), (6, -Scalar::ONE)] {
+        let bytes = *proofs[index].0.as_bytes();
         let c = G1Affine::from_compressed(bytes[144..].try_into().unwrap()).unwrap();
         let moved = (c + G1Projective::generator() * sign).to_affine();
         let mut spoiled = bytes;
         spoiled[144..].copy_from_slice(moved.to_bytes().as_ref());
-        proofs[place].0 = ProofBytes::new(spoiled);
+        proofs[index].0 = ProofBytes::new(spoiled);
     }
     let found: Vec<usize> = verdicts(fixture, &proofs)
         .iter()
         .enumerate()
-        .filter_map(|(place, verdict)| (*verdict != Ok(true)).then_some(place))
+        .filter_map(|(index, verdict)| (*verdict != Ok(true)).then_some(index))
         .collect();
     assert_eq!(found, [1, 6]);
 }
@@ -243,10 +244,10 @@ fn keys_of_any_number_of_inputs_say_what_both_other_verifiers_say() {
         let convert = |input: &Scalar| ::bls12_381::Scalar::from_repr(input.to_repr()).unwrap();
         let public: Vec<_> = public.iter().map(convert).collect();
         assert_eq!(fixture.independent.verify(proof, &public), Ok(true));
-        for place in 0..inputs {
+        for index in 0..inputs {
             let mut proofs = fixture.proofs.clone();
-            proofs[4].1[place] = Scalar::ZERO;
-            assert_eq!(verdicts(&fixture, &proofs)[4], Ok(false), "input {place} of {inputs}");
+            proofs[4].1[index] = Scalar::ZERO;
+            assert_eq!(verdicts(&fixture, &proofs)[4], Ok(false), "input {index} of {inputs}");
         }
     }
 }
@@ -274,8 +275,8 @@ proptest! {
         let proofs: Vec<Proven> = ways
             .iter()
             .enumerate()
-            .map(|(place, way)| {
-                let honest = &fixture.proofs[place % fixture.proofs.len()];
+            .map(|(index, way)| {
+                let honest = &fixture.proofs[index % fixture.proofs.len()];
                 spoil(honest, WAYS.get(*way).copied().unwrap_or(Spoiled::NotAtAll))
             })
             .collect();

@@ -258,13 +258,13 @@ fn a_verifying_key_of_the_wrong_length_is_refused() {
 
 #[test]
 fn a_verifying_key_with_an_identity_point_is_refused_by_name() {
-    let places = [
+    let indices = [
         ("alpha_g1", 0, 96),
         ("beta_g2", 192, 192),
         ("gamma_g2", 384, 192),
         ("delta_g2", 672, 192),
     ];
-    for (point, from, len) in places {
+    for (point, from, len) in indices {
         let found = key_error(|bytes| {
             bytes[from..from + len].fill(0);
             bytes[from] = 0x40;
@@ -288,8 +288,8 @@ fn a_second_spelling_of_a_verifying_keys_point_is_refused() {
 #[test]
 fn a_verifying_key_with_any_changed_byte_is_refused() {
     let len = key_bytes().len();
-    for place in (0..len).step_by(13) {
-        assert!(key_error(|bytes| bytes[place] ^= 1).is_some(), "byte {place}");
+    for index in (0..len).step_by(13) {
+        assert!(key_error(|bytes| bytes[index] ^= 1).is_some(), "byte {index}");
     }
 }
 

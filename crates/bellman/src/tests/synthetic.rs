@@ -22,7 +22,7 @@ pub(crate) struct Synthetic {
 impl Synthetic {
     /// The values of the public inputs, without the constant 1.
     pub(crate) fn public_inputs(&self) -> Vec<Scalar> {
-        (0..self.inputs).map(|place| Scalar::from(place as u64 + 2)).collect()
+        (0..self.inputs).map(|index| Scalar::from(index as u64 + 2)).collect()
     }
 }
 
@@ -49,7 +49,8 @@ impl Circuit<Scalar> for Synthetic {
         }
         for _ in 0..self.steps {
             let mut sum = || {
-                let (mut terms, mut total) = (LinearCombination::zero(), Scalar::ZERO);
+                let mut terms = LinearCombination::zero();
+                let mut total = Scalar::ZERO;
                 for _ in 0..rng.next_u32() % 4 {
                     let (variable, value) = known[rng.next_u32() as usize % known.len()];
                     let factor = factor(&mut rng);
@@ -58,7 +59,8 @@ impl Circuit<Scalar> for Synthetic {
                 }
                 (terms, total)
             };
-            let ((left, left_value), (right, right_value)) = (sum(), sum());
+            let (left, left_value) = sum();
+            let (right, right_value) = sum();
             let value = left_value * right_value;
             let product = cs.alloc(|| "product", || Ok(value))?;
             cs.enforce(|| "step", |_| left, |_| right, |lc| lc + product);

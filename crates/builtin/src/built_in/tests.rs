@@ -22,13 +22,13 @@ fn own_commitment() -> Bytes32 {
     Bytes32::from_scalar(&membership::commitment(secret.to_scalar::<Scalar>().unwrap()))
 }
 
-fn membership_inputs(members: usize, place: usize) -> Value {
+fn membership_inputs(members: usize, index: usize) -> Value {
     let mut list: Vec<Bytes32> = (0..members).map(|n| Bytes32::new([n as u8 + 1; 32])).collect();
     list.iter_mut()
         .for_each(|member| *member = Bytes32::from_scalar(&Scalar::from(member.halves().0 as u64)));
     // Such a leaf is no number of the circuit's field. It must not hinder the other members.
     list.last_mut().into_iter().for_each(|last| *last = Bytes32::new([0xff; 32]));
-    list[place] = own_commitment();
+    list[index] = own_commitment();
     json!({"scope": 7, "message": "0xff", "secret": secret(), "members": list})
 }
 
@@ -46,15 +46,15 @@ fn signal(circuit: BuiltIn, witness: &Witness, name: &str) -> Bytes32 {
     let files = circuit.files();
     let r1cs = R1cs::read(Cursor::new(&files.r1cs)).unwrap();
     let symbols = zkpnet_circom::Symbols::read(&*files.sym, &r1cs).unwrap();
-    let place = symbols.schema.public_names().position(|known| known == name).unwrap();
-    big_endian(&witness.values()[place + 1])
+    let index = symbols.schema.public_names().position(|known| known == name).unwrap();
+    big_endian(&witness.values()[index + 1])
 }
 
 #[test]
 #[ignore = "is slow"]
 fn a_member_of_a_list_gets_a_witness_with_the_lists_root() {
-    for (members, place) in [(1, 0), (5, 4), (8, 3)] {
-        let inputs = membership_inputs(members, place);
+    for (members, index) in [(1, 0), (5, 4), (8, 3)] {
+        let inputs = membership_inputs(members, index);
         let witness = BuiltIn::Membership.witness(&reduced(&inputs)).unwrap();
         assert_satisfied(BuiltIn::Membership, &witness);
         let list: Vec<Bytes32> = serde_json::from_value(inputs["members"].clone()).unwrap();
@@ -83,7 +83,8 @@ fn a_path_gives_the_same_witness_as_the_whole_list() {
 
 #[test]
 fn a_secret_or_blinding_below_two_to_the_128_is_refused() {
-    let (small, least) = (format!("0x{}", "f".repeat(32)), format!("0x1{}", "0".repeat(32)));
+    let small = format!("0x{}", "f".repeat(32));
+    let least = format!("0x1{}", "0".repeat(32));
     let range = |blinding: &str| {
         let inputs = json!({"min": 1, "max": 3, "message": 4, "value": 2, "blinding": blinding});
         BuiltIn::Range.reduced(&inputs.to_string())
@@ -175,7 +176,7 @@ fn no_private_value_can_be_changed_without_breaking_a_constraint() {
 #[test]
 fn a_leaf_of_any_bytes_can_be_proved_with_an_exported_merkle_circuit() {
     let circuit = BuiltIn::find("merkle-poseidon-4").unwrap();
-    let leaf = Bytes32::new(std::array::from_fn(|place| 0xf0 | place as u8));
+    let leaf = Bytes32::new(std::array::from_fn(|index| 0xf0 | index as u8));
     let (high, low) = leaf.halves();
     let path = [Bytes32::ZERO; 4];
     let inputs = json!({

@@ -113,8 +113,8 @@ proptest! {
     #[test]
     fn both_engines_read_the_same_bytes_as_the_same_element(bytes: [u8; 32]) {
         let value = Bytes32::new(bytes);
-        let (ours, theirs) =
-            (value.to_scalar::<blstrs::Scalar>(), value.to_scalar::<bls12_381::Scalar>());
+        let ours = value.to_scalar::<blstrs::Scalar>();
+        let theirs = value.to_scalar::<bls12_381::Scalar>();
         prop_assert_eq!(ours.is_ok(), theirs.is_ok());
         if let (Ok(ours), Ok(theirs)) = (ours, theirs) {
             prop_assert_eq!(Bytes32::from_scalar(&ours), value);

@@ -159,12 +159,12 @@ proptest! {
     fn every_leaf_opens_at_its_own_place_only(count in 1usize..40, seed: u64) {
         let leaves = numbered(count);
         let tree = MerkleTree::new(&leaves).unwrap();
-        let place = seed % count as u64;
-        let path = tree.path(place).unwrap();
+        let position = seed % count as u64;
+        let path = tree.path(position).unwrap();
         let root = tree.root();
         for index in 0..1u64 << tree.depth() {
-            let leads_to_root = verify_path(&leaves[place as usize], index, &path, &root).unwrap();
-            prop_assert_eq!(leads_to_root, index == place);
+            let leads_to_root = verify_path(&leaves[position as usize], index, &path, &root).unwrap();
+            prop_assert_eq!(leads_to_root, index == position);
         }
     }
 
@@ -176,22 +176,23 @@ proptest! {
     ) {
         let leaves = numbered(count);
         let tree = MerkleTree::new(&leaves).unwrap();
-        let place = seed % count as u64;
-        let (leaf, root) = (leaves[place as usize], tree.root());
+        let index = seed % count as u64;
+        let leaf = leaves[index as usize];
+        let root = tree.root();
         // Only low bytes change, so that the element stays below the modulus.
         let flip = |value: &Bytes32| {
             let mut bytes = *value.as_bytes();
             bytes[31 - bit / 8] ^= 1 << (bit % 8);
             Bytes32::new(bytes)
         };
-        let path = tree.path(place).unwrap();
+        let path = tree.path(index).unwrap();
         for height in 0..path.len() {
             let mut path = path.clone();
             path[height] = flip(&path[height]);
-            prop_assert!(!verify_path(&leaf, place, &path, &root).unwrap_or(false));
+            prop_assert!(!verify_path(&leaf, index, &path, &root).unwrap_or(false));
         }
-        prop_assert_eq!(verify_path(&flip(&leaf), place, &path, &root), Ok(false));
-        prop_assert_eq!(verify_path(&leaf, place, &path, &flip(&root)), Ok(false));
+        prop_assert_eq!(verify_path(&flip(&leaf), index, &path, &root), Ok(false));
+        prop_assert_eq!(verify_path(&leaf, index, &path, &flip(&root)), Ok(false));
     }
 }
 

@@ -257,7 +257,8 @@ fn a_witness_that_breaks_a_constraint_is_an_error_and_no_proof() {
     let mut lying = circuit(3, 2);
     lying.witness.as_mut().unwrap().root = Scalar::ONE;
     let blank = || MerklePoseidon::blank(DEPTH);
-    let (mut rng, progress) = (ChaCha20Rng::seed_from_u64(0), KeygenProgress::default());
+    let mut rng = ChaCha20Rng::seed_from_u64(0);
+    let progress = KeygenProgress::default();
     let key = generate_parameters(blank(), &mut rng, &progress).unwrap();
     let refused =
         Prover::new(blank(), &key).unwrap().prove(lying, &mut rng, &Stop::new()).unwrap_err();

@@ -15,7 +15,8 @@ use zkpnet_poseidon::hash_pair;
 fn the_gadget_computes_what_the_clear_form_does_in_240_constraints() {
     let mut rng = ChaCha20Rng::seed_from_u64(1);
     for tag in [0, 1, 2, u64::MAX] {
-        let (left, right) = (Scalar::random(&mut rng), Scalar::random(&mut rng));
+        let left = Scalar::random(&mut rng);
+        let right = Scalar::random(&mut rng);
         let mut cs = Recording::<Scalar>::default();
         let inputs = [left, right].map(|value| {
             let variable = cs.alloc(|| "input", || Ok(value)).unwrap();

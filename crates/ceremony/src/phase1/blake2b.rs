@@ -48,7 +48,7 @@ impl Resumable {
     /// The reverse of [`Self::stored`]. Returns `None` if the bytes are no state.
     pub(crate) fn resume(stored: &[u8; 216]) -> Option<Self> {
         let (block, words) = stored.split_first_chunk()?;
-        let word = |place: usize| u64::from_le_bytes(words.as_chunks().0[place]);
+        let word = |index: usize| u64::from_le_bytes(words.as_chunks().0[index]);
         let filled = usize::try_from(word(9)).ok().filter(|filled| *filled <= BLOCK)?;
         Some(Self { block: *block, filled, state: std::array::from_fn(word), compressed: word(8) })
     }
@@ -92,7 +92,7 @@ impl Resumable {
         v[12] ^= self.compressed;
         v[14] ^= if is_last { u64::MAX } else { 0 };
         for schedule in SCHEDULES.iter().cycle().take(12) {
-            let word = |place: usize| words[(schedule >> (60 - 4 * place)) as usize % 16];
+            let word = |index: usize| words[(schedule >> (60 - 4 * index)) as usize % 16];
             // Four columns, and then four diagonals.
             for mix in 0..8 {
                 let [a, b, c, d] = [0, 1, 2, 3].map(|row| 4 * row + (mix + mix / 4 * row) % 4);

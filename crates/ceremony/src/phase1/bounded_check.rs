@@ -34,7 +34,8 @@ pub fn check_beacon_work(file: &mut Ptau<impl Read + Seek>) -> Result<(), SetupE
 
 fn has_quick_beacons(records: &[PowersContribution]) -> bool {
     let beacons = records.iter().filter_map(|record| record.beacon.as_ref());
-    HashRng::hashes_of(beacons.filter(|it| published::hashed(it).is_none())) <= BEACON_HASHES_MAX
+    HashRng::hashes_of(beacons.filter(|beacon| published::hashed(beacon).is_none()))
+        <= BEACON_HASHES_MAX
 }
 
 /// Checks that valid contributions lead from the generators to the first points of the file, and

@@ -13,7 +13,7 @@ use super::published::{self, STORED_FROM};
 use crate::{Output, StepError};
 
 /// Copies of a generator that are written or hashed at once.
-const PIECE: usize = 1 << 12;
+const CHUNK: usize = 1 << 12;
 /// Hashed points that count as one point of progress.
 const HASHED_PER_POINT: usize = 32;
 
@@ -31,13 +31,13 @@ pub(crate) fn new_powers<E: Engine>(
     check_power::<E>(power)?;
     watch.progress.expect(points_to_repeat(power) + points_to_hash(power));
     let chunks = [
-        to_zkey(&[E::G1Affine::generator()]).repeat(PIECE),
-        to_zkey(&[E::G2Affine::generator()]).repeat(PIECE),
+        to_zkey(&[E::G1Affine::generator()]).repeat(CHUNK),
+        to_zkey(&[E::G2Affine::generator()]).repeat(CHUNK),
     ];
     let mut writer = PtauWriter::new(file, E::CURVE, [power; 2], false)?;
     for list in List::CONTRIBUTED {
         writer.list(list, |file| {
-            repeat::<StepError>(&chunks, list, power, watch, |it| Ok(file.write_all(it)?))
+            repeat::<StepError>(&chunks, list, power, watch, |bytes| Ok(file.write_all(bytes)?))
         })?;
     }
     writer.record(PtauWriter::<&mut dyn Output>::EMPTY_RECORD)?;
@@ -76,8 +76,8 @@ pub(super) fn current_challenge<E: Engine>(
 
 fn computed<E: Engine>(power: u32, watch: Watch<'_>) -> Result<[u8; 64], LoadError> {
     let chunks = [
-        all_to_be(&[E::G1Affine::generator()]).repeat(PIECE),
-        all_to_be(&[E::G2Affine::generator()]).repeat(PIECE),
+        all_to_be(&[E::G1Affine::generator()]).repeat(CHUNK),
+        all_to_be(&[E::G2Affine::generator()]).repeat(CHUNK),
     ];
     let mut hash = Blake2b512::new_with_prefix(Blake2b512::digest([]));
     for list in List::CONTRIBUTED {
@@ -89,7 +89,7 @@ fn computed<E: Engine>(power: u32, watch: Watch<'_>) -> Result<[u8; 64], LoadErr
     Ok(hash.finalize().into())
 }
 
-/// Gives the bytes of a list of generators. `chunks` has [`PIECE`] of them for each group.
+/// Gives the bytes of a list of generators. `chunks` has [`CHUNK`] of them for each group.
 fn repeat<X: From<LoadError>>(
     chunks: &[Vec<u8>; 2],
     list: List,
@@ -97,9 +97,10 @@ fn repeat<X: From<LoadError>>(
     watch: Watch<'_>,
     mut take: impl FnMut(&[u8]) -> Result<(), X>,
 ) -> Result<(), X> {
-    let (chunk, len) = (&chunks[usize::from(list.is_in_g2())], list.points(power));
-    for count in (0..len).step_by(PIECE).map(|first| PIECE.min(len - first)) {
-        take(&chunk[..chunk.len() / PIECE * count])?;
+    let chunk = &chunks[usize::from(list.is_in_g2())];
+    let len = list.points(power);
+    for count in (0..len).step_by(CHUNK).map(|first| CHUNK.min(len - first)) {
+        take(&chunk[..chunk.len() / CHUNK * count])?;
         watch.advance(count.div_ceil(HASHED_PER_POINT))?;
     }
     Ok(())

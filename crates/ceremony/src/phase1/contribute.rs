@@ -86,8 +86,8 @@ impl Source for Products<'_, '_> {
             _ => beta,
         };
         let scalars = factor.with_ratio(tau);
-        let places = 0..list.points(old.power());
-        for_chunks::<C, StepError>(old, list, places, *required, |first, points| {
+        let indices = 0..list.points(old.power());
+        for_chunks::<C, StepError>(old, list, indices, *required, |first, points| {
             let kept = first_changed(list).saturating_sub(first);
             let scalars = scalars.skip(first + kept - first_changed(list));
             custody.scale::<C>(&mut points[kept..], &scalars, *watch)?;

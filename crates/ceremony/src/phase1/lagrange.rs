@@ -89,7 +89,8 @@ fn append<C: ArkBridge>(
     file: &mut dyn Output,
     watch: Watch<'_>,
 ) -> Result<(), StepError> {
-    let (n, start) = (1 << log, file.stream_position()?);
+    let n = 1 << log;
+    let start = file.stream_position()?;
     let len = list.points(old.power()).min(n);
     copy::<C>(old, list, len, Required::Anywhere, file, watch)?;
     // The largest domain needs one more power than there is. Honest proofs do not use it.
@@ -125,8 +126,10 @@ impl<'a, C: ArkBridge> PointIntt<'a, C> {
         let halves = (0..self.n.ilog2()).rev().map(|log| 1 << log);
         for half in halves.clone().filter(|half| *half > chunk) {
             for pair in (0..self.n / 2).step_by(chunk) {
-                let (x, y) = (pair + pair / half * half, pair + pair / half * half + half);
-                let (mut xs, mut ys) = (stored.read(x, chunk)?, stored.read(y, chunk)?);
+                let x = pair + pair / half * half;
+                let y = pair + pair / half * half + half;
+                let mut xs = stored.read(x, chunk)?;
+                let mut ys = stored.read(y, chunk)?;
                 self.butterflies(half, pair, &mut xs, &mut ys)?;
                 stored.write(x, &xs)?;
                 stored.write(y, &ys)?;
@@ -156,16 +159,16 @@ impl<'a, C: ArkBridge> PointIntt<'a, C> {
         self.batched.butterflies(xs, ys);
         let factors = (first..).flat_map(|pair| self.factors(half, pair));
         let both = xs.iter_mut().zip(ys).flat_map(|(x, y)| [x, y]);
-        let (places, factors): (Vec<_>, Vec<_>) =
+        let (indices, factors): (Vec<_>, Vec<_>) =
             both.zip(factors).filter(|(_, factor)| *factor != Factor::default()).unzip();
-        let mut points: Vec<_> = places.iter().map(|place| **place).collect();
+        let mut points: Vec<_> = indices.iter().map(|index| **index).collect();
         let twiddles = &self.twiddles;
         let of_n = self.factor;
         self.batched.scale(&mut points, &|i| {
             let twiddle = twiddles.get(factors[i].exponent);
             integer(if factors[i].divides { twiddle * of_n } else { twiddle })
         })?;
-        places.into_iter().zip(points).for_each(|(place, point)| *place = point);
+        indices.into_iter().zip(points).for_each(|(index, point)| *index = point);
         Ok(())
     }
 
@@ -177,7 +180,8 @@ impl<'a, C: ArkBridge> PointIntt<'a, C> {
     ///
     /// Every value passes node 1 of one layer, except for the two of the last layer's node 0.
     fn factors(&self, half: usize, pair: usize) -> [Factor; 2] {
-        let (node, j) = (pair / half, pair % half);
+        let node = pair / half;
+        let j = pair % half;
         let exponents = match node.trailing_ones() % 2 {
             0 => [0, if 2 * j < half { 0 } else { self.n / 4 }],
             _ => [j, 3 * j].map(|power| power * (self.n / 4 / half)),
@@ -213,8 +217,8 @@ impl<'a, C: ArkBridge> Stored<'a, C> {
         self.reverse_bits(log, watch)
     }
 
-    fn seek(&mut self, place: usize) -> io::Result<u64> {
-        self.file.seek(SeekFrom::Start(self.start + (place * C::Point::BYTES) as u64))
+    fn seek(&mut self, index: usize) -> io::Result<u64> {
+        self.file.seek(SeekFrom::Start(self.start + (index * C::Point::BYTES) as u64))
     }
 
     pub(crate) fn read(&mut self, first: usize, len: usize) -> io::Result<Vec<C::Point>> {

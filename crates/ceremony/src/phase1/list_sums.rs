@@ -63,7 +63,7 @@ impl ListSums {
         &self,
         file: &mut PowersFile<'_>,
         list: List,
-        places: Range<usize>,
+        indices: Range<usize>,
         checks: PointChecks,
         watch: Watch<'_>,
     ) -> Result<Vec<C::Point>, SetupError> {
@@ -74,9 +74,10 @@ impl ListSums {
         let has_cofactor = !<C::Point as AffineRepr>::Config::cofactor_is_one();
         let is_costly = required == Required::InSubgroup && has_cofactor;
         let read_len = if is_costly { len.max(chunk_len()) } else { READ_LEN };
-        let (mut totals, mut chunks) = (Vec::new(), C::best_backend().chunked_msm(len));
-        for first in places.clone().step_by(len) {
-            let chunk = first..places.end.min(first + len);
+        let mut totals = Vec::new();
+        let mut chunks = C::best_backend().chunked_msm(len);
+        for first in indices.clone().step_by(len) {
+            let chunk = first..indices.end.min(first + len);
             for_chunks_of::<C, SetupError>(
                 read_len,
                 file,

@@ -126,9 +126,9 @@ pub(super) fn write_challenge<E: Engine>(
         list: List,
         take: &mut dyn FnMut(&[u8]) -> Result<(), StepError>,
     ) -> Result<(), StepError> {
-        let places = 0..list.points(file.power());
+        let indices = 0..list.points(file.power());
         let checks = PointChecks::AlreadyDone;
-        for_chunks::<C, _>(file, list, places, checks, |_, points| take(&all_to_be(points)))
+        for_chunks::<C, _>(file, list, indices, checks, |_, points| take(&all_to_be(points)))
     }
     let mut hash = Blake2b512::new();
     let mut take = |bytes: &[u8]| -> Result<(), StepError> {

@@ -35,7 +35,8 @@ impl<E: Engine> Reached<E> {
 
     fn read(record: &PowersContribution) -> Option<Self> {
         let [tau, alpha, beta] = record.secrets1.each_ref().map(|point| in_group(point));
-        let (tau2, beta2) = (in_group(&record.tau2)?, in_group(&record.beta2)?);
+        let tau2 = in_group(&record.tau2)?;
+        let beta2 = in_group(&record.beta2)?;
         Some(Self { in_g1: [tau?, alpha?, beta?], tau2, beta2 })
     }
 }
@@ -79,11 +80,11 @@ impl<E: Engine> Proofs<E> {
         let factors: [Powers; 3] = std::array::from_fn(|_| draw::<E::Fr>(derived));
         let mut proofs =
             Self { ratios: [[E::G1Affine::zero(); 2]; 3], products2: [E::G2Affine::zero(); 3] };
-        for (place, factor) in factors.iter().enumerate() {
+        for (index, factor) in factors.iter().enumerate() {
             let base1 = derived.point();
-            proofs.ratios[place] = [base1, custody.times::<E::Group1>(base1, factor, watch)?];
-            let base2 = proofs.base2(place, challenge);
-            proofs.products2[place] = custody.times::<E::Group2>(base2, factor, watch)?;
+            proofs.ratios[index] = [base1, custody.times::<E::Group1>(base1, factor, watch)?];
+            let base2 = proofs.base2(index, challenge);
+            proofs.products2[index] = custody.times::<E::Group2>(base2, factor, watch)?;
         }
         Ok((factors, proofs))
     }
@@ -102,10 +103,10 @@ impl<E: Engine> Proofs<E> {
     }
 
     /// The logarithm of this point is unknown, so multiplying it by the factor needs the factor.
-    fn base2(&self, place: usize, challenge: &[u8; 64]) -> E::G2Affine {
-        let hash = Blake2b512::new_with_prefix([place as u8]).chain_update(challenge);
+    fn base2(&self, index: usize, challenge: &[u8; 64]) -> E::G2Affine {
+        let hash = Blake2b512::new_with_prefix([index as u8]).chain_update(challenge);
         HashRng::from_hash::<64>(
-            &hash.chain_update(all_to_be(&self.ratios[place])).finalize().into(),
+            &hash.chain_update(all_to_be(&self.ratios[index])).finalize().into(),
         )
         .point()
     }
@@ -150,13 +151,13 @@ impl<E: Engine> Proofs<E> {
         [before, after]: [&Reached<E>; 2],
     ) -> Result<(), &'static str> {
         const NOT_MULTIPLIED: &str = "did not multiply the secrets by its factors";
-        for (place, ratio) in self.ratios.into_iter().enumerate() {
-            let in_g2 = [self.base2(place, challenge), self.products2[place]];
+        for (index, ratio) in self.ratios.into_iter().enumerate() {
+            let in_g2 = [self.base2(index, challenge), self.products2[index]];
             if !same_ratio::<E>(ratio, in_g2) {
                 return Err("has no proof for the challenge before it: something was changed or \
                             removed");
             }
-            if !same_ratio::<E>([before.in_g1[place], after.in_g1[place]], in_g2) {
+            if !same_ratio::<E>([before.in_g1[index], after.in_g1[index]], in_g2) {
                 return Err(NOT_MULTIPLIED);
             }
         }
@@ -187,7 +188,8 @@ pub(crate) fn verify<E: Engine>(
     derive: &dyn Fn(&Beacon) -> Result<Option<HashRng>, LoadError>,
     watch: Watch<'_>,
 ) -> Result<Vec<Response>, SetupError> {
-    let (mut reached, mut responses) = (Reached::ones(), Vec::new());
+    let mut reached = Reached::ones();
+    let mut responses = Vec::new();
     for (number, record) in (1..).zip(records) {
         watch.check()?;
         let refused = |defect| SetupError::PowersContribution { number, defect };
@@ -205,7 +207,8 @@ pub(crate) fn verify<E: Engine>(
             return Err(refused("does not have the secrets that follow from its beacon"));
         }
         (reached, challenge) = (after, record.next_challenge);
-        let (name, beacon) = (record.name.clone(), record.beacon.clone());
+        let name = record.name.clone();
+        let beacon = record.beacon.clone();
         let contribution = Contribution { name, hash, beacon };
         responses.push(Response { contribution, next_challenge: challenge });
     }

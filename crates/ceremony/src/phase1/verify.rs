@@ -38,7 +38,8 @@ pub(crate) fn verify<E: Engine>(
     watch: Watch<'_>,
 ) -> Result<Vec<Response>, StepError> {
     check_lengths(file)?;
-    let (power, ceremony_power) = (file.power(), file.ceremony_power());
+    let power = file.power();
+    let ceremony_power = file.ceremony_power();
     let powers = Powers::<E>::first_points(file, 1 << power, test_keys)?;
     let Powers { alpha1, beta1, beta2, tau2, .. } = powers;
     let tau1 = powers.tau1.ok_or(SetupError::NoPowers)?;
@@ -70,7 +71,7 @@ pub(crate) fn verify<E: Engine>(
     later?;
     let last = responses.last();
     let mut check = Check { file, powers, sums: ListSums::random::<E>(power), watch };
-    let hash = check.points(last.map_or([0; 64], |it| it.contribution.hash))?;
+    let hash = check.points(last.map_or([0; 64], |record| record.contribution.hash))?;
     check.powers()?;
     if check.file.is_prepared() {
         check.lagrange()?;
@@ -167,17 +168,18 @@ impl<E: Engine> Check<'_, '_, E> {
         let Self { file, powers, watch, .. } = self;
         let mut hash = Blake2b512::new_with_prefix(response);
         for list in List::CONTRIBUTED {
-            let (places, full) = (0..list.points(file.power()), PointChecks::Full);
+            let indices = 0..list.points(file.power());
+            let full = PointChecks::Full;
             if list.is_in_g2() {
                 // The sum of the powers in G2 checks them at next to no cost.
                 let later = Required::Anywhere;
-                for_chunks::<E::Group2, SetupError>(file, list, places, later, |_, points| {
+                for_chunks::<E::Group2, SetupError>(file, list, indices, later, |_, points| {
                     hash.update(all_to_be(points));
                     Ok(watch.advance(WEIGHT_IN_G2 * points.len())?)
                 })?;
                 continue;
             }
-            for_chunks::<E::Group1, SetupError>(file, list, places, full, |first, points| {
+            for_chunks::<E::Group1, SetupError>(file, list, indices, full, |first, points| {
                 hash.update(all_to_be(points));
                 if list == List::Tau1 {
                     powers.check_unknown(first, points)?;
@@ -190,8 +192,10 @@ impl<E: Engine> Check<'_, '_, E> {
 
     /// Checks the first n powers of tau in both groups. Returns the sum of those in G2.
     fn low_powers(&mut self, n: usize) -> Result<E::G2Affine, SetupError> {
-        let (len, checked) = (ListSums::chunk_len(self.file.power()), PointChecks::AlreadyDone);
-        let (one1, one2) = (E::G1Affine::generator(), E::G2Affine::generator());
+        let len = ListSums::chunk_len(self.file.power());
+        let checked = PointChecks::AlreadyDone;
+        let one1 = E::G1Affine::generator();
+        let one2 = E::G2Affine::generator();
         let chunks =
             self.sums.sum_chunks::<E::Group1>(self.file, List::Tau1, 0..n, checked, self.watch)?;
         // Up to tau^len, each point is tau times the one before.
@@ -206,7 +210,8 @@ impl<E: Engine> Check<'_, '_, E> {
             if !same_ratio::<E>([one1, point::<E::Group1>(self.file, List::Tau1, len)?], stride) {
                 return contradicts(List::Tau2);
             }
-            let (earlier, later) = (&chunks[..chunks.len() - 1], &chunks[1..]);
+            let earlier = &chunks[..chunks.len() - 1];
+            let later = &chunks[1..];
             if !same_ratio::<E>([self.sums.join(earlier), self.sums.join(later)], stride) {
                 return contradicts(List::Tau1);
             }
@@ -218,7 +223,8 @@ impl<E: Engine> Check<'_, '_, E> {
     }
 
     fn powers(&mut self) -> Result<(), SetupError> {
-        let (n, checked) = (1 << self.file.power(), PointChecks::AlreadyDone);
+        let n = 1 << self.file.power();
+        let checked = PointChecks::AlreadyDone;
         let in_g2 = [E::G2Affine::generator(), self.low_powers(n)?];
         // Each of these parts is its first point times the low powers.
         for (list, first) in [(List::Tau1, n - 1), (List::Alpha1, 0), (List::Beta1, 0)] {
@@ -231,15 +237,18 @@ impl<E: Engine> Check<'_, '_, E> {
     }
 
     fn lagrange(&mut self) -> Result<(), SetupError> {
-        let (power, watch) = (self.file.power(), self.watch);
-        let (x, len) = (E::ScalarField::sample(&mut UnwrapErr(SysRng)), List::Tau1.points(power));
-        let (mut whole, mut of_powers) =
-            (E::G1::ZERO, geometric(E::ScalarField::ONE, x).map(integer));
+        let power = self.file.power();
+        let watch = self.watch;
+        let x = E::ScalarField::sample(&mut UnwrapErr(SysRng));
+        let len = List::Tau1.points(power);
+        let mut whole = E::G1::ZERO;
+        let mut of_powers = geometric(E::ScalarField::ONE, x).map(integer);
         // Factors of full length take twice as long.
         let count = |_, points: &[E::G1Affine]| Ok(watch.advance(2 * points.len())?);
         // BN254 has no domain of 2^29 elements, and this program uses no key that needs one.
         for n in (0..=E::ScalarField::TWO_ADICITY.min(power + 1)).map(|log| 1 << log) {
-            let (part, checked) = (n / 2..len.min(n), PointChecks::AlreadyDone);
+            let part = n / 2..len.min(n);
+            let checked = PointChecks::AlreadyDone;
             whole +=
                 weighted::<E::Group1>(self.file, List::Tau1, part, checked, &mut of_powers, count)?;
             let part = n - 1..2 * n - 1;
@@ -258,14 +267,14 @@ impl<E: Engine> Check<'_, '_, E> {
                 return contradicts(List::Lagrange);
             }
         }
-        let places = 0..List::Lagrange2.points(power);
-        let in_g2 = self.sum::<E::Group2>(List::Lagrange2, places.clone(), PointChecks::Full)?;
+        let indices = 0..List::Lagrange2.points(power);
+        let in_g2 = self.sum::<E::Group2>(List::Lagrange2, indices.clone(), PointChecks::Full)?;
         for (list, factor, checks, blamed) in [
             (List::Lagrange, E::G1Affine::generator(), PointChecks::AlreadyDone, List::Lagrange2),
             (List::LagrangeAlpha, self.powers.alpha1, PointChecks::Full, List::LagrangeAlpha),
             (List::LagrangeBeta, self.powers.beta1, PointChecks::Full, List::LagrangeBeta),
         ] {
-            let sum = self.sum::<E::Group1>(list, places.clone(), checks)?;
+            let sum = self.sum::<E::Group1>(list, indices.clone(), checks)?;
             if !same_ratio::<E>([factor, sum], [E::G2Affine::generator(), in_g2]) {
                 return contradicts(blamed);
             }
@@ -284,10 +293,10 @@ impl<E: Engine> Check<'_, '_, E> {
     fn sum<C: ArkBridge>(
         &mut self,
         list: List,
-        places: Range<usize>,
+        indices: Range<usize>,
         checks: PointChecks,
     ) -> Result<C::Point, SetupError> {
-        let chunks = self.sums.sum_chunks::<C>(self.file, list, places, checks, self.watch)?;
+        let chunks = self.sums.sum_chunks::<C>(self.file, list, indices, checks, self.watch)?;
         Ok(self.sums.join(&chunks))
     }
 }

@@ -107,7 +107,7 @@ fn scale<E: Engine>(
     watch: Watch<'_>,
 ) -> Result<(), LoadError> {
     let factors: Vec<_> = factors.take(points.len()).map(integer).collect();
-    Batched::<E::Group1>::new(watch).scale(points, &|place| factors[place])?;
+    Batched::<E::Group1>::new(watch).scale(points, &|index| factors[index])?;
     watch.advance(points.len())
 }
 

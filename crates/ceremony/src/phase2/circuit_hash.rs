@@ -17,7 +17,7 @@ use crate::SetupError;
 use crate::ptau::{Powers, PowersFile, points};
 
 /// Points that are converted at once.
-const PIECE: usize = 1 << 14;
+const CHUNK: usize = 1 << 14;
 
 /// The hash of a key as it was before the first contribution.
 pub(crate) struct CircuitHash {
@@ -35,7 +35,8 @@ impl CircuitHash {
         powers: &Powers<E>,
         watch: Watch<'_>,
     ) -> Result<Self, SetupError> {
-        let (one1, one2) = (E::G1Affine::generator(), E::G2Affine::generator());
+        let one1 = E::G1Affine::generator();
+        let one2 = E::G2Affine::generator();
         let mut hash = Self { state: Blake2b512::new(), infinity: 0 };
         hash.add(&[powers.alpha1, powers.beta1]);
         // beta, gamma and delta.
@@ -53,8 +54,8 @@ impl CircuitHash {
     pub(crate) fn add<A: Point>(&mut self, points: &[A]) {
         for points in points.chunks(1 << 10) {
             let mut bytes = all_to_be(points);
-            for (place, _) in points.iter().enumerate().filter(|(_, point)| point.is_zero()) {
-                bytes[place * A::BYTES] = self.infinity;
+            for (index, _) in points.iter().enumerate().filter(|(_, point)| point.is_zero()) {
+                bytes[index * A::BYTES] = self.infinity;
             }
             self.state.update(bytes);
         }
@@ -151,15 +152,16 @@ fn hash_quotient<E: Engine>(
     watch: Watch<'_>,
 ) -> Result<(), SetupError> {
     hash.count(n - 1);
-    for first in (0..n - 1).step_by(PIECE) {
+    for first in (0..n - 1).step_by(CHUNK) {
         watch.check()?;
-        let end = (first + PIECE).min(n - 1);
+        let end = (first + CHUNK).min(n - 1);
         let mut read = |at| points::<E::Group1>(ptau, List::Tau1, at, Required::OnCurve);
-        let (mut low, mut high) = (read(first..end)?, read(n + first..n + end)?);
+        let mut low = read(first..end)?;
+        let mut high = read(n + first..n + end)?;
         Batched::<E::Group1>::new(watch).butterflies(&mut high, &mut low);
         hash.add(&low);
     }
-    if n - 1 > PIECE {
+    if n - 1 > CHUNK {
         let next = ptau.after_powers(2 * n as u64 - 1).map_err(SetupError::PowersFile)?;
         let last = points::<E::Group1>(ptau, List::Tau1, n - 1..n, Required::OnCurve)?[0];
         hash.add(&[difference(&next, &last)]);
@@ -188,11 +190,14 @@ fn difference<A: Point<BaseField: PrimeField>>(bytes: &[u8], point: &A) -> A {
     });
     let zero = Unreduced(<A::BaseField as PrimeField>::BigInt::default());
     // The formula "mmadd-2007-bl" of the Explicit-Formulas Database, step by step as in wasmcurves.
-    let (h, rise) = (x2.minus(x1), zero.minus(y2).minus(y1));
+    let h = x2.minus(x1);
+    let rise = zero.minus(y2).minus(y1);
     let hh = h.times(h);
     let i = hh.plus(hh);
     let i = i.plus(i);
-    let (j, r, v) = (h.times(i), rise.plus(rise), x1.times(i));
+    let j = h.times(i);
+    let r = rise.plus(rise);
+    let v = x1.times(i);
     let x3 = r.times(r).minus(j).minus(v.plus(v));
     let yj = y1.times(j);
     let y3 = v.minus(x3).times(r).minus(yj.plus(yj));

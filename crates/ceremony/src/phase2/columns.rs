@@ -66,7 +66,8 @@ impl Columns<'_, '_, '_> {
     /// The wires of each window. The first has all public ones.
     pub(crate) fn windows(&self, factors: Factors) -> Vec<Range<usize>> {
         let header = self.source.header();
-        let (wires, public) = (header.wires as usize, header.public_signals() as usize + 1);
+        let wires = header.wires as usize;
+        let public = header.public_signals() as usize + 1;
         let is_in_g2 = factors.iter().flatten().any(|list| list.is_in_g2());
         let len = (wires.div_ceil(WINDOWS_MAX).max(WINDOW_MIN) >> u32::from(is_in_g2)).max(public);
         (0..wires).step_by(len).map(|first| first..wires.min(first + len)).collect()
@@ -79,16 +80,19 @@ impl Columns<'_, '_, '_> {
         wires: Range<usize>,
     ) -> Result<Window<C>, SetupError> {
         let Self { source, ptau, domain, required, watch } = self;
-        let (mut sums, mut counted) = (vec![Affine::INFINITY; wires.len()], 0);
-        let (batched, all_rows) = (Batched::<C>::new(*watch), source.header().rows());
+        let mut sums = vec![Affine::INFINITY; wires.len()];
+        let mut counted = 0;
+        let batched = Batched::<C>::new(*watch);
+        let all_rows = source.header().rows();
         let mut add = |batch: &mut Batch| -> Result<(), SetupError> {
             let mut all = Vec::new();
             for (list, terms) in factors.iter().flatten().zip(&mut batch.terms) {
                 let Some((first, last)) = terms.first().zip(terms.last()) else { continue };
-                let (rows, before) = (first.point..last.point + 1, all.len() as u32);
+                let rows = first.point..last.point + 1;
+                let before = all.len() as u32;
                 // The polynomials on smaller domains come before.
-                let places = *domain - 1 + rows.start as usize..*domain - 1 + rows.end as usize;
-                all.extend(points::<C>(ptau, *list, places, *required)?);
+                let indices = *domain - 1 + rows.start as usize..*domain - 1 + rows.end as usize;
+                all.extend(points::<C>(ptau, *list, indices, *required)?);
                 terms.iter_mut().for_each(|term| term.point = term.point - rows.start + before);
             }
             batched.accumulate(&mut sums, &all, &batch.terms.concat())?;
@@ -107,7 +111,8 @@ impl Columns<'_, '_, '_> {
                 add(&mut batch)?;
                 batch.first = row;
             }
-            let (point, sum) = (row as u32, (wire - wires.start) as u32);
+            let point = row as u32;
+            let sum = (wire - wires.start) as u32;
             batch.terms[slot].push(Term { point, sum, scalar: integer_from_bytes(value) });
             batch.end = row + 1;
             Ok::<(), SetupError>(())

@@ -122,7 +122,8 @@ pub(super) fn history<E: Engine>(
     record: &SetupRecord,
     delta1: E::G1Affine,
 ) -> Result<Blake2b512, SetupError> {
-    let (mut history, mut last) = (Blake2b512::new_with_prefix(record.circuit_hash), delta1);
+    let mut history = Blake2b512::new_with_prefix(record.circuit_hash);
+    let mut last = delta1;
     for (number, record) in (1..).zip(&record.contributions) {
         let defect = "has a point that is not in its group";
         let key =
@@ -135,7 +136,11 @@ pub(super) fn history<E: Engine>(
 
 /// Refuses a beacon with which the check of the key would fail.
 fn check_beacons(record: &SetupRecord, new: Option<&Beacon>) -> Result<(), StepError> {
-    let beacons = record.contributions.iter().filter_map(|it| it.beacon.as_ref()).chain(new);
+    let beacons = record
+        .contributions
+        .iter()
+        .filter_map(|contribution| contribution.beacon.as_ref())
+        .chain(new);
     let hashes = HashRng::hashes_of(beacons);
     if new.is_none() || hashes <= BEACON_HASHES_MAX { Ok(()) } else { Err(StepError::SlowBeacon) }
 }
@@ -146,8 +151,8 @@ pub(super) fn copy(
     mut write: impl FnMut(&[u8]) -> io::Result<()>,
     watch: Watch<'_>,
 ) -> Result<(), StepError> {
-    let (mut section, mut buffer) =
-        (old.part(part).map_err(LoadError::File)?, vec![0; COPIED_BYTES]);
+    let mut section = old.part(part).map_err(LoadError::File)?;
+    let mut buffer = vec![0; COPIED_BYTES];
     while section.left() > 0 {
         let chunk = &mut buffer[..section.left().min(COPIED_BYTES as u64) as usize];
         section.fill(chunk).map_err(LoadError::File)?;

@@ -26,7 +26,7 @@ use crate::ptau::{PowersFile, Spare, weighted};
 /// The rows whose sums are in memory at once: 64 MiB. In tests, small circuits have several.
 const ROWS_AT_ONCE: usize = if cfg!(test) { 8 } else { 1 << 21 };
 /// The bytes of a list that are compared at once.
-const PIECE_BYTES: u64 = 1 << 18;
+const CHUNK_BYTES: u64 = 1 << 18;
 
 /// The parts that no contribution changes.
 const CONSTANT: [(Part, &str); 5] = [
@@ -111,7 +111,7 @@ fn is_same(
     let mut is_same = old.left() == new.left();
     while is_same && old.left() > 0 {
         watch.check()?;
-        let mut expected = vec![0; old.left().min(PIECE_BYTES) as usize];
+        let mut expected = vec![0; old.left().min(CHUNK_BYTES) as usize];
         let mut found = expected.clone();
         old.fill(&mut expected).map_err(of_first)?;
         new.fill(&mut found).map_err(SetupError::key_file)?;
@@ -136,17 +136,17 @@ fn follows_from_matrix<E: Engine>(
     for start in (0..domain).step_by(ROWS_AT_ONCE) {
         let mut rows = vec![E::ScalarField::ZERO; ROWS_AT_ONCE.min(domain - start)];
         entries::<E::ScalarField>(None, file, watch, |entry| {
-            let row = entry.row.checked_sub(start).and_then(|place| rows.get_mut(place));
+            let row = entry.row.checked_sub(start).and_then(|index| rows.get_mut(index));
             if let Some(row) = row.filter(|_| entry.matrix == matrix) {
                 *row += entry.value * weights.get(entry.wire);
             }
         })?;
         // The polynomials on smaller domains come before.
-        let places = domain - 1 + start..domain - 1 + start + rows.len();
+        let indices = domain - 1 + start..domain - 1 + start + rows.len();
         let factors = &mut rows.into_iter().map(integer);
         let checks = PointChecks::AlreadyDone;
         expected +=
-            weighted::<E::Group1>(ptau, List::Lagrange, places, checks, factors, |_, _| {
+            weighted::<E::Group1>(ptau, List::Lagrange, indices, checks, factors, |_, _| {
                 Ok(watch.check()?)
             })?;
     }

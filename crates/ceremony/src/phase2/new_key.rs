@@ -36,7 +36,8 @@ pub(crate) fn write<E: Engine>(
     watch: Watch<'_>,
 ) -> Result<[u8; 64], StepError> {
     let (header, powers) = admitted::<E>(source, ptau, test_keys)?;
-    let (wires, domain) = (header.wires as usize, header.domain as usize);
+    let wires = header.wires as usize;
+    let domain = header.domain as usize;
     watch.progress.expect((3 + WEIGHT_IN_G2) * wires);
     let mut writer = ZkeyWriter::new(file, &header)?;
     writer.try_part(Part::Coefficients, |file| {
@@ -53,8 +54,9 @@ pub(crate) fn write<E: Engine>(
     let mut hash = CircuitHash::begin([wires, domain], &ic, columns.ptau, &powers, watch)?;
     writer.try_part(Part::L, |file| {
         append(first, &mut hash, *file)?;
-        windows
-            .try_for_each(|it| append(columns.window::<E::Group1>(COMBINED, it)?, &mut hash, *file))
+        windows.try_for_each(|window| {
+            append(columns.window::<E::Group1>(COMBINED, window)?, &mut hash, *file)
+        })
     })?;
     let mut lists = Lists { columns, writer, hash };
     lists.write::<E::Group1>(Part::A, OF_A)?;
@@ -106,8 +108,10 @@ fn coefficients<F: Element>(
     file: &mut dyn Output,
     watch: Watch<'_>,
 ) -> Result<(), StepError> {
-    let (start, encoder) = (file.stream_position()?, Encoder::<F>::new());
-    let (mut count, mut bytes) = (0u32, vec![0; 4]);
+    let start = file.stream_position()?;
+    let encoder = Encoder::<F>::new();
+    let mut count = 0u32;
+    let mut bytes = vec![0; 4];
     let each = |Entry { matrix, row, wire, value }: Entry<&[u8; 32]>| {
         if matrix < 2 {
             count = count.checked_add(1).ok_or(LoadError::TooLarge)?;
@@ -134,10 +138,11 @@ fn quotient<E: Engine>(
     file: &mut dyn Output,
     watch: Watch<'_>,
 ) -> Result<(), StepError> {
-    let (start, end) = (2 * domain - 1, 4 * domain - 1);
+    let start = 2 * domain - 1;
+    let end = 4 * domain - 1;
     for first in (start..end).step_by(chunk_len()) {
-        let places = first..end.min(first + chunk_len());
-        let all = points::<E::Group1>(ptau, List::Lagrange, places, Required::OnCurve)?;
+        let indices = first..end.min(first + chunk_len());
+        let all = points::<E::Group1>(ptau, List::Lagrange, indices, Required::OnCurve)?;
         file.write_all(&to_zkey(&all.into_iter().skip(1).step_by(2).collect::<Vec<_>>()))?;
         watch.check()?;
     }

@@ -39,22 +39,22 @@ impl Layout {
     pub(crate) fn find(file: &mut dyn AnyFile, curve: Curve) -> io::Result<Option<Self>> {
         let [g1, g2] = [curve.g1_bytes() as u64, curve.g2_bytes() as u64];
         let end = file.seek(SeekFrom::End(0))?;
-        let mut span_at = |place: u64| -> io::Result<Span> {
+        let mut span_at = |index: u64| -> io::Result<Span> {
             let mut count = [0; 4];
-            if place + 4 <= end {
-                file.seek(SeekFrom::Start(place))?;
+            if index + 4 <= end {
+                file.seek(SeekFrom::Start(index))?;
                 file.read_exact(&mut count)?;
             }
-            Ok(Span { start: place + 4, len: u32::from_be_bytes(count) as usize })
+            Ok(Span { start: index + 4, len: u32::from_be_bytes(count) as usize })
         };
-        let mut place = 3 * (g1 + g2);
+        let mut index = 3 * (g1 + g2);
         let mut lists = [Span::default(); 6];
         for (span, part) in lists.iter_mut().zip(PARTS) {
-            *span = span_at(place)?;
-            place = span.start + span.len as u64 * if part == Part::B2 { g2 } else { g1 };
+            *span = span_at(index)?;
+            index = span.start + span.len as u64 * if part == Part::B2 { g2 } else { g1 };
         }
-        let Span { start, len } = span_at(place + 64)?;
-        let layout = Self { deltas: 2 * (g1 + g2), lists, record: place, contributions: len };
+        let Span { start, len } = span_at(index + 64)?;
+        let layout = Self { deltas: 2 * (g1 + g2), lists, record: index, contributions: len };
         Ok((start + len as u64 * (3 * g1 + g2 + 64) == end).then_some(layout))
     }
 }

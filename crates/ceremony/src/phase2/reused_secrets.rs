@@ -28,7 +28,8 @@ pub(crate) fn check_points<E: Engine>(
     ptau: &mut PowersFile<'_>,
     watch: Watch<'_>,
 ) -> Result<(), SetupError> {
-    let (one1, one2) = (E::G1Affine::generator(), E::G2Affine::generator());
+    let one1 = E::G1Affine::generator();
+    let one2 = E::G2Affine::generator();
     let is_inverse = |secret| is_same_factor::<E>([secret, one1], [one2, key.delta2]);
     refuse_if([tau, key.alpha1, key.beta1].into_iter().any(is_inverse))?;
     refuse_if(is_small_multiple::<E::Group1>(tau, key.delta1))?;
@@ -57,10 +58,11 @@ pub(crate) fn check_records<E: Engine>(
     ptau: &mut PowersFile<'_>,
 ) -> Result<(), SetupError> {
     let first = ptau.contributions().map_err(SetupError::PowersFile)?;
-    let participants = first.iter().rev().filter(|it| !it.is_beacon).take(PARTICIPANTS_MAX);
+    let participants =
+        first.iter().rev().filter(|participant| !participant.is_beacon).take(PARTICIPANTS_MAX);
     let read = |[base, product]: &[Vec<u8>; 2]| Some([in_group(base)?, in_group(product)?]);
     let ratios: Vec<[E::G1Affine; 2]> =
-        participants.flat_map(|it| &it.ratios).filter_map(read).collect();
+        participants.flat_map(|participant| &participant.ratios).filter_map(read).collect();
     let is_repeated = |record: &ContributionRecord| {
         let base: E::G2Affine = HashRng::from_hash(&record.challenge).point();
         in_group::<E::G2Affine>(&record.product2).is_some_and(|product| {
@@ -73,7 +75,8 @@ pub(crate) fn check_records<E: Engine>(
 
 /// Whether the points of both pairs have the same ratio, with either sign.
 fn is_same_factor<E: Engine>(in_g1: [E::G1Affine; 2], in_g2: [E::G2Affine; 2]) -> bool {
-    let (left, right) = (pairing::<E>(in_g1[0], in_g2[1]), pairing::<E>(in_g1[1], in_g2[0]));
+    let left = pairing::<E>(in_g1[0], in_g2[1]);
+    let right = pairing::<E>(in_g1[1], in_g2[0]);
     left == right || left == -right
 }
 

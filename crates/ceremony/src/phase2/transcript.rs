@@ -108,11 +108,12 @@ pub(super) fn check_contributions<E: Engine>(
     record: &SetupRecord,
 ) -> Result<(E::G1Affine, Vec<Contribution>), SetupError> {
     let mut history = Blake2b512::new_with_prefix(record.circuit_hash);
-    let (mut delta, mut hashes_left) = (E::G1Affine::generator(), BEACON_HASHES_MAX);
+    let mut delta = E::G1Affine::generator();
+    let mut hashes_left = BEACON_HASHES_MAX;
     let mut contributions = Vec::new();
-    for (place, record) in record.contributions.iter().enumerate() {
+    for (index, record) in record.contributions.iter().enumerate() {
         let key = PublicKey::<E>::verified(record, delta, &history, &mut hashes_left)
-            .map_err(|defect| SetupError::Contribution { number: place + 1, defect })?;
+            .map_err(|defect| SetupError::Contribution { number: index + 1, defect })?;
         let bytes = key.hashed(&record.challenge);
         history.update(&bytes);
         contributions.push(Contribution {

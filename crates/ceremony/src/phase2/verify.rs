@@ -56,7 +56,8 @@ pub(crate) fn check<E: Engine>(
         }
     }
     let factors = ShortFactors::random();
-    let (mut l, mut of_l) = (E::G1::ZERO, factors.iter());
+    let mut l = E::G1::ZERO;
+    let mut of_l = factors.iter();
     for wires in columns.windows(COMBINED) {
         let mut window = columns.window::<E::Group1>(COMBINED, wires.clone())?;
         if wires.start == 0 && window.take_first(vk.ic.len()) != vk.ic {
@@ -143,7 +144,8 @@ fn is_same<E: Engine>(
 ) -> Result<bool, SetupError> {
     let mut section = file.part(part).map_err(SetupError::key_file)?;
     for wires in columns.windows(factors) {
-        for expected in columns.window::<E::Group1>(factors, wires)?.chunks().map(|it| to_zkey(&it))
+        for expected in
+            columns.window::<E::Group1>(factors, wires)?.chunks().map(|points| to_zkey(&points))
         {
             let mut found = vec![0; expected.len()];
             section.fill(&mut found).map_err(SetupError::key_file)?;

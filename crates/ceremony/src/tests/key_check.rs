@@ -19,7 +19,8 @@ fn written(r1cs: &R1cs) -> Vec<u8> {
 
 fn checked(r1cs: Option<&[u8]>, key: &[u8], stop: &Stop) -> Result<CheckedKey, LoadError> {
     let mut r1cs = r1cs.map(|bytes| R1csFile::open(Cursor::new(bytes)).unwrap());
-    let (mut key, progress) = (open(key), KeygenProgress::default());
+    let mut key = open(key);
+    let progress = KeygenProgress::default();
     let checked = KeyCheck::new(r1cs.as_mut(), &mut key, &progress, stop)?.key(TestKeys::Refuse)?;
     let status = progress.status();
     assert_eq!((status.phase, status.done), (KeygenPhase::Finished, status.total));
@@ -29,7 +30,8 @@ fn checked(r1cs: Option<&[u8]>, key: &[u8], stop: &Stop) -> Result<CheckedKey, L
 #[test]
 fn a_check_gives_what_a_prover_knows() {
     for curve in Curve::ALL {
-        let (r1cs, key) = (r1cs(curve), key(curve));
+        let r1cs = r1cs(curve);
+        let key = key(curve);
         let prover = Prover::load(&r1cs, open(&key), PointChecks::AlreadyDone).unwrap();
         let file = written(&r1cs);
         assert_eq!(*R1csFile::open(Cursor::new(&file)).unwrap().header(), r1cs.header());
@@ -71,7 +73,8 @@ fn a_wire_whose_terms_cancel_needs_no_point() {
     r1cs.matrices[0] = Matrix::default();
     let terms = [(4, 0), (2, 0), (4, 1)].map(|(wire, coefficient)| Term { wire, coefficient });
     r1cs.matrices[0].push(terms);
-    let (file, key) = (written(&r1cs), own_key(&r1cs));
+    let file = written(&r1cs);
+    let key = own_key(&r1cs);
     for file in [Some(&file[..]), None] {
         assert_eq!(checked(file, &key, &Stop::new()).unwrap().constraints, 1);
     }
@@ -82,7 +85,7 @@ fn the_first_damaged_point_is_named_in_any_piece() {
     let r1cs = small_circuit(Curve::Bn254, 1 << 14).0;
     let mut key = own_key(&r1cs);
     let start = section(&key, Part::H as u32).start;
-    [30_000, 32_000].into_iter().for_each(|place| key[start + 64 * place] ^= 1);
+    [30_000, 32_000].into_iter().for_each(|index| key[start + 64 * index] ^= 1);
     let pool = rayon::ThreadPoolBuilder::new().num_threads(2).build().unwrap();
     let error = pool.install(|| checked(None, &key, &Stop::new()).err().unwrap());
     assert_eq!(error.to_string(), "point number 30000 of section 9 of the key is not on the curve");
@@ -96,7 +99,8 @@ fn the_progress_of_a_setup_counts_every_point_once() {
     let mut r1cs = R1csFile::open(file("circuit.r1cs")).unwrap();
     let mut key = Zkey::open(file("circuit.zkey")).unwrap();
     let mut ptau = Ptau::open(file("powers.ptau")).unwrap();
-    let (progress, stop) = (KeygenProgress::default(), Stop::new());
+    let progress = KeygenProgress::default();
+    let stop = Stop::new();
     let mut check = KeyCheck::new(Some(&mut r1cs), &mut key, &progress, &stop).unwrap();
     let other = check.compare_powers(&mut Ptau::open(file("other.ptau")).unwrap());
     assert!(matches!(other, Err(SetupError::OtherPowers { .. })));
@@ -116,7 +120,8 @@ fn tables_do_not_change_a_proof() {
     for curve in Curve::ALL {
         let key = key(curve);
         let prover = Prover::load(&r1cs(curve), open(&key), PointChecks::AlreadyDone).unwrap();
-        let (expected, bytes) = (prove(&prover), prover.key_bytes());
+        let expected = prove(&prover);
+        let bytes = prover.key_bytes();
         prover.make_tables(16 << 20, &|| {});
         assert!((1..=16 << 20).contains(&prover.tables_bytes()));
         assert_eq!(prover.tables_bytes(), prover.tables_bytes_for(16 << 20));

@@ -48,24 +48,28 @@ fn known_powers<E: Engine>() -> (Vec<u8>, [E::ScalarField; 3]) {
 /// A key with one valid contribution.
 fn key_with<E: Engine>(ptau: &[u8], delta: E::ScalarField) -> Vec<u8> {
     let (hash, mut key) = new_key(E::CURVE, ptau).unwrap();
-    let (end, g1, g2) = (section(&key, 2).end, E::G1Affine::BYTES, E::G2Affine::BYTES);
+    let end = section(&key, 2).end;
+    let g1 = E::G1Affine::BYTES;
+    let g2 = E::G2Affine::BYTES;
     scale::<E::G1Affine>(&mut key[end - g2 - g1..end - g2], delta);
     scale::<E::G2Affine>(&mut key[end - g2..end], delta);
-    for list in [Part::L, Part::H].map(|it| section(&key, it as u32)) {
+    for list in [Part::L, Part::H].map(|part| section(&key, part as u32)) {
         scale::<E::G1Affine>(&mut key[list], delta.inverse().unwrap());
     }
     let one = E::G1Affine::generator();
     let delta1 = (one * delta).into_affine();
     let challenge = challenge_of(&Blake2b512::new_with_prefix(hash), [one, delta1]);
     let product2 = (HashRng::from_hash(&challenge).point::<E::G2Affine>() * delta).into_affine();
-    let (in_g1, in_g2) = (to_zkey(&[delta1, one, delta1]), to_zkey(&[product2]));
+    let in_g1 = to_zkey(&[delta1, one, delta1]);
+    let in_g2 = to_zkey(&[product2]);
     let record = [vec![1, 0, 0, 0], in_g1, in_g2, challenge.to_vec(), vec![0; 8]];
     replace_end(&mut key, 10, 4, &record.concat());
     key
 }
 
 fn repeated_on<E: Engine>() {
-    let ((ptau, [tau, alpha, beta]), r1cs) = (known_powers::<E>(), r1cs(E::CURVE));
+    let (ptau, [tau, alpha, beta]) = known_powers::<E>();
+    let r1cs = r1cs(E::CURVE);
     let refused = |case: usize, ptau: &[u8], key: &[u8]| {
         let error = verify(&r1cs, ptau, key).unwrap_err();
         let is_right = matches!(error, SetupError::RepeatedSecret) && error.is_forgeable();

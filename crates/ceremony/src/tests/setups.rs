@@ -122,29 +122,30 @@ fn refused_powers(curve: Curve, change: impl FnOnce(&mut Vec<u8>)) -> String {
 /// beacon.
 fn contributions(curve: Curve, key: &[u8]) -> [usize; 4] {
     let points = 3 * curve.g1_bytes() + curve.g2_bytes();
-    let mut places = [section(key, CONTRIBUTIONS).start + 64 + 4; 4];
-    for (place, parameters) in
+    let mut indices = [section(key, CONTRIBUTIONS).start + 64 + 4; 4];
+    for (index, parameters) in
         ["first".len() + 2, "second".len() + 2, "beacon".len() + 2 + 2 + 18].into_iter().enumerate()
     {
-        places[place + 1] = places[place] + points + 64 + 4 + 4 + parameters;
+        indices[index + 1] = indices[index] + points + 64 + 4 + 4 + parameters;
     }
-    assert_eq!(places[3], key.len());
-    places
+    assert_eq!(indices[3], key.len());
+    indices
 }
 
 #[test]
 fn a_setup_of_snarkjs_is_verified_with_the_hashes_that_contributors_saw() {
     for curve in Curve::ALL {
-        let (powers, key) = (file(curve, "powers.ptau"), file(curve, "circuit.zkey"));
+        let powers = file(curve, "powers.ptau");
+        let key = file(curve, "circuit.zkey");
         let setup = verify(&r1cs(curve), &powers, &key).unwrap();
         let hashes: Value = serde_json::from_slice(&file(curve, "hashes.json")).unwrap();
         assert_eq!(hex::encode(setup.circuit_hash), hashes["circuit"]);
         let names = ["first", "second", "beacon"];
         assert_eq!(setup.contributions.len(), names.len());
-        for (place, contribution) in setup.contributions.iter().enumerate() {
-            assert_eq!(hex::encode(contribution.hash), hashes["contributions"][place]);
-            assert_eq!(contribution.name.as_deref(), Some(names[place]));
-            assert_eq!(contribution.beacon.is_some(), place == 2);
+        for (index, contribution) in setup.contributions.iter().enumerate() {
+            assert_eq!(hex::encode(contribution.hash), hashes["contributions"][index]);
+            assert_eq!(contribution.name.as_deref(), Some(names[index]));
+            assert_eq!(contribution.beacon.is_some(), index == 2);
         }
         let beacon = setup.contributions[2].beacon.as_ref().unwrap();
         assert_eq!(hex::encode(&beacon.value), "0f0e0d0c0b0a09080706050403020100");
@@ -155,7 +156,8 @@ fn a_setup_of_snarkjs_is_verified_with_the_hashes_that_contributors_saw() {
 #[test]
 fn a_changed_contribution_is_refused() {
     for curve in Curve::ALL {
-        let (g1, g2) = (curve.g1_bytes(), curve.g2_bytes());
+        let g1 = curve.g1_bytes();
+        let g2 = curve.g2_bytes();
         // Takes a part of the second contribution for the first.
         let taken = |at: usize, length: usize| {
             refused_key(curve, |key| {
@@ -184,10 +186,11 @@ fn a_changed_contribution_is_refused() {
 #[test]
 fn a_removed_contribution_is_refused() {
     for curve in Curve::ALL {
-        let removed = |place: usize| {
+        let removed = |index: usize| {
             refused_key(curve, |key| {
-                let (places, section) = (contributions(curve, key), section(key, CONTRIBUTIONS));
-                key.drain(places[place]..places[place + 1]);
+                let indices = contributions(curve, key);
+                let section = section(key, CONTRIBUTIONS);
+                key.drain(indices[index]..indices[index + 1]);
                 key[section.start + 64] -= 1;
                 let length = (key.len() - section.start) as u64;
                 key[section.start - 8..section.start].copy_from_slice(&length.to_le_bytes());
@@ -229,9 +232,9 @@ fn a_false_beacon_is_refused_without_endless_work() {
         assert!(value.contains("3 to the key does not have the secret that follows"), "{value}");
         for iterations in [11, 27, 63, 64, 255] {
             let error = refused_key(curve, |key| {
-                let place = key.len() - 18 - 1;
-                assert_eq!(key[place], 10);
-                key[place] = iterations;
+                let index = key.len() - 18 - 1;
+                assert_eq!(key[index], 10);
+                key[index] = iterations;
             });
             let expected =
                 if iterations == 11 { "does not have the secret" } else { "2^26 hashes" };
@@ -246,7 +249,8 @@ fn a_key_for_other_constraints_is_refused() {
         let refused = |change: &dyn Fn(&mut R1cs)| {
             let mut r1cs = r1cs(curve);
             change(&mut r1cs);
-            let (powers, key) = (file(curve, "powers.ptau"), file(curve, "circuit.zkey"));
+            let powers = file(curve, "powers.ptau");
+            let key = file(curve, "circuit.zkey");
             verify(&r1cs, &powers, &key).unwrap_err().to_string()
         };
         // No list of a key has the coefficients of C, so only the powers of tau show this.
@@ -277,7 +281,8 @@ fn other_powers_of_tau_are_refused() {
 #[test]
 fn powers_of_tau_with_a_trivial_point_are_refused() {
     for curve in Curve::ALL {
-        let (g1, g2) = (curve.g1_bytes(), curve.g2_bytes());
+        let g1 = curve.g1_bytes();
+        let g2 = curve.g2_bytes();
         let one = refused_powers(curve, |powers| {
             let from = section(powers, Powers::Tau2 as u32).start;
             powers.copy_within(from..from + g2, from + g2);
@@ -312,20 +317,21 @@ fn powers_of_tau_that_are_too_few_or_not_prepared_are_refused() {
 #[ignore = "is slow"]
 fn damaged_files_are_refused_wherever_the_damage_is() {
     for curve in Curve::ALL {
-        let (powers, key) = (file(curve, "powers.ptau"), file(curve, "circuit.zkey"));
+        let powers = file(curve, "powers.ptau");
+        let key = file(curve, "circuit.zkey");
         let r1cs = r1cs(curve);
-        for place in (0..key.len()).step_by(211) {
+        for index in (0..key.len()).step_by(211) {
             let mut changed = key.clone();
-            changed[place] ^= 0x80;
+            changed[index] ^= 0x80;
             let result = verify(&r1cs, &powers, &changed);
             let [_, second, third, end] = contributions(curve, &key);
             let in_name =
-                [second, third, end - 20].iter().any(|end| (end - 8..*end).contains(&place));
-            assert!(result.is_err() || in_name, "{curve}, {place}");
-            assert!(verify(&r1cs, &powers, &key[..place]).is_err(), "{curve}, {place}");
+                [second, third, end - 20].iter().any(|end| (end - 8..*end).contains(&index));
+            assert!(result.is_err() || in_name, "{curve}, {index}");
+            assert!(verify(&r1cs, &powers, &key[..index]).is_err(), "{curve}, {index}");
         }
-        for place in (0..powers.len()).step_by(2003) {
-            assert!(verify(&r1cs, &powers[..place], &key).is_err(), "{curve}, {place}");
+        for index in (0..powers.len()).step_by(2003) {
+            assert!(verify(&r1cs, &powers[..index], &key).is_err(), "{curve}, {index}");
         }
     }
 }

@@ -80,18 +80,20 @@ fn double<A: Point>(list: &mut [u8]) {
 }
 
 fn of_the_first_phase<E: Engine>(sound: &Files) -> Vec<Case> {
-    let (g1, g2) = (E::G1Affine::BYTES, E::G2Affine::BYTES);
+    let g1 = E::G1Affine::BYTES;
+    let g2 = E::G2Affine::BYTES;
     let in_g1 =
-        |list, at: usize| sound.in_ptau(list, |it| double::<E::G1Affine>(&mut it[at * g1..]));
+        |list, at: usize| sound.in_ptau(list, |bytes| double::<E::G1Affine>(&mut bytes[at * g1..]));
     let in_g2 =
-        |list, at: usize| sound.in_ptau(list, |it| double::<E::G2Affine>(&mut it[at * g2..]));
+        |list, at: usize| sound.in_ptau(list, |bytes| double::<E::G2Affine>(&mut bytes[at * g2..]));
     let mut no_record = sound.clone();
     no_record.ptau[section(&sound.ptau, 7).start - 12] = 70;
-    let false_proof = sound.in_ptau(7, |it| double::<E::G2Affine>(&mut it[4 + 9 * g1 + 2 * g2..]));
-    let other_start = sound.in_ptau(1, |it| it[it.len() - 4] += 1);
-    let slow_beacon = sound.in_ptau(7, |it| {
-        let at = it.windows(3).rposition(|parameters| parameters == [2, 10, 3]).unwrap();
-        it[at + 1] = 63;
+    let false_proof =
+        sound.in_ptau(7, |bytes| double::<E::G2Affine>(&mut bytes[4 + 9 * g1 + 2 * g2..]));
+    let other_start = sound.in_ptau(1, |bytes| bytes[bytes.len() - 4] += 1);
+    let slow_beacon = sound.in_ptau(7, |bytes| {
+        let at = bytes.windows(3).rposition(|parameters| parameters == [2, 10, 3]).unwrap();
+        bytes[at + 1] = 63;
     });
     vec![
         ("P1", in_g1(2, 0), "section 2 of"),
@@ -108,19 +110,22 @@ fn of_the_first_phase<E: Engine>(sound: &Files) -> Vec<Case> {
         ("P6", no_record, "records no contribution"),
         ("P6", false_proof, "1 to the .ptau file has no proof"),
         ("P6", other_start, "1 to the .ptau file has no proof"),
-        ("P7", sound.in_ptau(7, |it| it[it.len() - 1] ^= 1), "follow from its beacon"),
+        ("P7", sound.in_ptau(7, |bytes| bytes[bytes.len() - 1] ^= 1), "follow from its beacon"),
         ("P7", slow_beacon, "more than 2^26 hashes"),
         ("P8", Files::named(E::CURVE, "-beacon.ptau", "-beacon-powers.zkey"), "are beacons"),
     ]
 }
 
 fn of_the_key<E: Engine>(sound: &Files) -> Vec<Case> {
-    let (g1, g2) = (E::G1Affine::BYTES, E::G2Affine::BYTES);
-    let (in_g1, in_g2) = (double::<E::G1Affine>, double::<E::G2Affine>);
+    let g1 = E::G1Affine::BYTES;
+    let g2 = E::G2Affine::BYTES;
+    let in_g1 = double::<E::G1Affine>;
+    let in_g2 = double::<E::G2Affine>;
     let alpha = section(&sound.key, 2).len() - 3 * (g1 + g2);
-    let (beta, delta) = (alpha + g1, alpha + 2 * (g1 + g2));
-    let fixed1 = |at: usize| sound.in_key(2, |it| in_g1(&mut it[at..]));
-    let fixed2 = |files: &Files, at: usize| files.in_key(2, |it| in_g2(&mut it[at..]));
+    let beta = alpha + g1;
+    let delta = alpha + 2 * (g1 + g2);
+    let fixed1 = |at: usize| sound.in_key(2, |bytes| in_g1(&mut bytes[at..]));
+    let fixed2 = |files: &Files, at: usize| files.in_key(2, |bytes| in_g2(&mut bytes[at..]));
     // This changes what one coefficient of the quotient stands for, counted from the highest.
     let wave = |turns: u64| {
         let step = root_of_unity::<E::ScalarField>(N.ilog2() + 1).pow([turns]);
@@ -130,8 +135,8 @@ fn of_the_key<E: Engine>(sound: &Files) -> Vec<Case> {
             }
         })
     };
-    let (mut prepared, (progress, stop)) =
-        (Files { key: Vec::new(), ..sound.clone() }, Default::default());
+    let mut prepared = Files { key: Vec::new(), ..sound.clone() };
+    let (progress, stop) = Default::default();
     let points = prepare(None, &mut open(&sound.key), TestKeys::Refuse, &progress, &stop).unwrap();
     points.write(&mut open(&sound.key), Cursor::new(&mut prepared.key)).unwrap();
     prepared.check().unwrap();
@@ -139,7 +144,7 @@ fn of_the_key<E: Engine>(sound: &Files) -> Vec<Case> {
     more_wires.r1cs.wires += 1;
     vec![
         ("K1", more_wires, "wires, and the circuit has"),
-        ("K1", sound.in_key(4, |it| it[16] ^= 1), "its coefficients are not those"),
+        ("K1", sound.in_key(4, |bytes| bytes[16] ^= 1), "its coefficients are not those"),
         ("K2", fixed1(alpha), "its alpha is another"),
         ("K2", fixed2(&fixed1(beta), beta + g1), "its beta is another"),
         ("K2", fixed2(sound, beta + g1), "beta1 and beta2 differ"),
@@ -155,7 +160,7 @@ fn of_the_key<E: Engine>(sound: &Files) -> Vec<Case> {
         ("K9", wave(N as u64), "list H does not follow"),
         ("K10", wave(1), "list H does not follow"),
         ("K10", Files::named(E::CURVE, ".ptau", "-bellman.zkey"), "spare point"),
-        ("K11", sound.in_key(10, |it| in_g2(&mut it[68 + 3 * g1..])), "knew the secret"),
+        ("K11", sound.in_key(10, |bytes| in_g2(&mut bytes[68 + 3 * g1..])), "knew the secret"),
         ("K11", Files { key: file(E::CURVE, "other_hash.zkey"), ..sound.clone() }, "circuit hash"),
         ("K12", Files::named(E::CURVE, ".ptau", "-beacon.zkey"), "are beacons"),
         ("K13", prepared.in_key(102, in_g1), "prepared points do not follow"),

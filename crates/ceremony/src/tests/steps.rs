@@ -27,7 +27,8 @@ type Written<T> = Result<(T, Vec<u8>), StepError>;
 
 /// Runs a step. If it succeeds, its progress must have come close to its end.
 fn run<T>(work: impl FnOnce(Step<'_>, &mut Cursor<Vec<u8>>) -> Result<T, StepError>) -> Written<T> {
-    let (progress, mut file) = (KeygenProgress::default(), Cursor::new(Vec::new()));
+    let progress = KeygenProgress::default();
+    let mut file = Cursor::new(Vec::new());
     // Many tests at once can exceed the limit of locked memory.
     let stop = Stop::new();
     let step = Step::new(&progress, &stop).with_unlocked_memory(crate::UnlockedMemory::Allow);
@@ -77,12 +78,14 @@ fn refusal<T>(result: Result<T, StepError>) -> String {
 #[test]
 fn the_lagrange_polynomials_and_the_first_key_are_those_of_snarkjs() {
     for curve in Curve::ALL {
-        let (ptau, theirs) = (file(curve, "powers.ptau"), file(curve, "circuit.zkey"));
+        let ptau = file(curve, "powers.ptau");
+        let theirs = file(curve, "circuit.zkey");
         assert!(prepared(&ptau).unwrap() == ptau, "{curve}");
         let (hash, key) = new_key(curve, &ptau).unwrap();
         let hashes: Value = serde_json::from_slice(&file(curve, "hashes.json")).unwrap();
         assert_eq!(hex::encode(hash), hashes["circuit"]);
-        for part in [Part::Ic, Part::Coefficients, Part::A, Part::B1, Part::B2].map(|it| it as u32)
+        for part in
+            [Part::Ic, Part::Coefficients, Part::A, Part::B1, Part::B2].map(|part| part as u32)
         {
             assert!(key[section(&key, part)] == theirs[section(&theirs, part)], "{curve}, {part}");
         }
@@ -93,7 +96,8 @@ fn the_lagrange_polynomials_and_the_first_key_are_those_of_snarkjs() {
 #[ignore = "is slow"]
 fn both_phases_of_snarkjs_are_continued_and_show_the_hashes_that_contributors_saw() {
     for curve in Curve::ALL {
-        let (ptau, key) = (file(curve, "powers.ptau"), file(curve, "circuit.zkey"));
+        let ptau = file(curve, "powers.ptau");
+        let key = file(curve, "circuit.zkey");
         let mut expected = verified(&ptau).unwrap();
         let (response, longer) = with_contribution(&ptau, RANDOM).unwrap();
         expected.push(response);
@@ -125,7 +129,8 @@ fn a_ceremony_of_snarkjs_0_6_11_is_verified_and_continued() {
 
 #[test]
 fn the_same_entropy_gives_other_secrets() {
-    let (ptau, key) = (new_powers(Curve::Bn254, 1), file(Curve::Bn254, "circuit.zkey"));
+    let ptau = new_powers(Curve::Bn254, 1);
+    let key = file(Curve::Bn254, "circuit.zkey");
     let [first, second] = [(); 2].map(|()| with_contribution(&ptau, RANDOM).unwrap().1);
     let alpha = section(&first, List::Alpha1 as u32);
     assert_ne!(first[alpha.clone()], second[alpha]);
@@ -135,14 +140,16 @@ fn the_same_entropy_gives_other_secrets() {
 
 #[test]
 fn powers_and_keys_without_a_secret_pass_only_as_test_keys() {
-    let (curve, beacon) = (Curve::Bn254, beacon(10));
+    let curve = Curve::Bn254;
+    let beacon = beacon(10);
     let (progress, stop) = Default::default();
     let ones = new_powers(curve, 4);
     for ptau in [with_contribution(&ones, by(&beacon)).unwrap().1, ones] {
         let ptau = prepared(&ptau).unwrap();
         assert!(verified(&ptau).unwrap_err().is_forgeable());
         assert!(new_key(curve, &ptau).unwrap_err().is_forgeable());
-        let (mut ptau, allow) = (powers(&ptau).unwrap(), TestKeys::Allow);
+        let mut ptau = powers(&ptau).unwrap();
+        let allow = TestKeys::Allow;
         run(|step, _| step.verify_powers(ptau.as_any_file(), allow)).unwrap();
         let mut r1cs = R1csFile::open(Cursor::new(file(curve, "circuit.r1cs"))).unwrap();
         let made =
@@ -180,10 +187,10 @@ fn no_secret_is_applied_to_a_point_outside_of_its_group() {
     use ark_bls12_381::{Fq, G1Affine};
     let curve = Curve::Bls12_381;
     let with_order_three = |mut bytes: Vec<u8>, number: u32| {
-        let place = section(&bytes, number).end - curve.g1_bytes()..section(&bytes, number).end;
-        let point: G1Affine = from_zkey(&bytes[place.clone()], true).unwrap();
+        let index = section(&bytes, number).end - curve.g1_bytes()..section(&bytes, number).end;
+        let point: G1Affine = from_zkey(&bytes[index.clone()], true).unwrap();
         let outside = (point + G1Affine::new_unchecked(Fq::from(0), Fq::from(2))).into_affine();
-        bytes[place].copy_from_slice(&to_zkey(&[outside]));
+        bytes[index].copy_from_slice(&to_zkey(&[outside]));
         bytes
     };
     let ptau = with_order_three(file(curve, "powers.ptau"), List::Beta1 as u32);
@@ -201,7 +208,8 @@ fn no_secret_is_applied_to_a_point_outside_of_its_group() {
 #[test]
 fn unusable_beacons_powers_and_files_are_refused_with_the_remedy() {
     let curve = Curve::Bn254;
-    let (ptau, key) = (file(curve, "powers.ptau"), file(curve, "circuit.zkey"));
+    let ptau = file(curve, "powers.ptau");
+    let key = file(curve, "circuit.zkey");
     for beacon in [beacon(9), beacon(64), Beacon { value: vec![1; 256], ..beacon(10) }] {
         assert!(refusal(with_contribution(&ptau, by(&beacon))).contains("a beacon needs"));
     }
@@ -242,7 +250,8 @@ fn a_setup_notices_a_damaged_point() {
 
 #[test]
 fn a_contribution_drops_the_points_of_a_prepared_key() {
-    let (curve, (progress, stop)) = (Curve::Bn254, Default::default());
+    let curve = Curve::Bn254;
+    let (progress, stop) = Default::default();
     let mut key = Zkey::open(Cursor::new(file(curve, "circuit.zkey"))).unwrap();
     let mut old = Cursor::new(Vec::new());
     let points = prepare(None, &mut key, TestKeys::Refuse, &progress, &stop).unwrap();
@@ -254,10 +263,13 @@ fn a_contribution_drops_the_points_of_a_prepared_key() {
 
 #[test]
 fn a_step_ends_when_it_is_stopped_even_within_an_endless_beacon() {
-    let (progress, stop, beacon) = (KeygenProgress::default(), Stop::new(), beacon(63));
+    let progress = KeygenProgress::default();
+    let stop = Stop::new();
+    let beacon = beacon(63);
     stop.stop();
     let ptau = file(Curve::Bn254, "powers.ptau");
-    let (mut ptau, new) = (powers(&ptau).unwrap(), &mut Cursor::new(Vec::new()));
+    let mut ptau = powers(&ptau).unwrap();
+    let new = &mut Cursor::new(Vec::new());
     let step = || Step::new(&progress, &stop);
     for result in [
         step().contribute_to_powers(ptau.as_any_file(), new, by(&beacon)).map(drop),

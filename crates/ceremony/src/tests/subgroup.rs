@@ -19,7 +19,8 @@ const ORDER: u64 = 10069;
 
 /// A point of that order. No other escapes a sum more easily.
 fn of_small_order() -> G2Affine {
-    let (mut quotient, mut rest) = (g2::Config::COFACTOR.to_vec(), 0);
+    let mut quotient = g2::Config::COFACTOR.to_vec();
+    let mut rest = 0;
     for word in quotient.iter_mut().rev() {
         let wide = rest << 64 | u128::from(*word);
         (*word, rest) = ((wide / u128::from(ORDER)) as u64, wide % u128::from(ORDER));
@@ -36,16 +37,18 @@ fn of_small_order() -> G2Affine {
 fn a_checked_sum_is_right_and_names_the_first_point_outside() {
     // Short lists are checked point by point.
     for len in [9, 700] {
-        let multiples = (0..len).map(|place| place % 7);
+        let multiples = (0..len).map(|index| index % 7);
         let point = |multiple: u64| G2Affine::generator().mul_bigint([multiple]).into_affine();
         let mut points: Vec<_> = multiples.clone().map(point).collect();
         let factors = ShortFactors::random();
         let scalars = factors.iter().map(|words| Fr::from(ark_ff::BigInt(words)));
-        let total: Fr = multiples.zip(scalars).map(|(it, scalar)| Fr::from(it) * scalar).sum();
+        let total: Fr =
+            multiples.zip(scalars).map(|(multiple, scalar)| Fr::from(multiple) * scalar).sum();
         let expected = (G2Affine::generator() * total).into_affine();
         assert_eq!(checked_msm::<G2>(&points, &mut factors.iter()), Ok(expected));
         // These two would cancel each other in a plain sum.
-        let (last, torsion) = (points.len() - 1, of_small_order());
+        let last = points.len() - 1;
+        let torsion = of_small_order();
         (points[5], points[last]) = ((points[5] + torsion).into(), (points[last] - torsion).into());
         assert_eq!(checked_msm::<G2>(&points, &mut factors.iter()), Err(5));
         let nothing = vec![G2Affine::zero(); points.len()];
@@ -57,7 +60,8 @@ fn a_checked_sum_is_right_and_names_the_first_point_outside() {
 fn a_window_shows_a_point_that_the_total_hides() {
     // The second list is long enough for windows that would be too wide.
     for len in [300, 200_000] {
-        let (mut points, mut scalars) = (vec![G2Affine::generator(); len], vec![[0; 4]; len]);
+        let mut points = vec![G2Affine::generator(); len];
+        let mut scalars = vec![[0; 4]; len];
         (points[0], scalars[0][0]) = (of_small_order(), ORDER);
         let mut chunk = G2::best_backend().chunked_msm(len);
         points.iter().for_each(|point| chunk.push(&G2::coordinates_from_ark(point)));
@@ -69,12 +73,12 @@ fn a_window_shows_a_point_that_the_total_hides() {
 #[test]
 fn pieces_share_their_factors_also_if_they_are_short_or_have_gaps() {
     let scalars: Vec<_> = ShortFactors::random().iter().take(300).collect();
-    let (factors, mut chunk) =
-        (Factors::new(scalars.clone()), G2::best_backend().chunked_msm(scalars.len()));
+    let factors = Factors::new(scalars.clone());
+    let mut chunk = G2::best_backend().chunked_msm(scalars.len());
     // The first multiple of the generator, and the length. Zero gives points at infinity.
     for (first, len) in [(0, 300), (1, 300), (2, 300), (0, 300), (1, 299), (0, 1), (3, 300)] {
         let mut total = Fr::zero();
-        for (multiple, scalar) in (0..len).map(|place| first + place % 5).zip(&scalars) {
+        for (multiple, scalar) in (0..len).map(|index| first + index % 5).zip(&scalars) {
             chunk.push(&G2::coordinates_from_ark(
                 &G2Affine::generator().mul_bigint([multiple]).into_affine(),
             ));
@@ -100,7 +104,8 @@ fn a_cofactor_with_small_divisors_gets_sums_of_its_own() {
 
 #[test]
 fn every_list_in_g2_is_checked() {
-    let (ptau, key) = (file(Curve::Bn254, "powers.ptau"), file(Curve::Bn254, "circuit.zkey"));
+    let ptau = file(Curve::Bn254, "powers.ptau");
+    let key = file(Curve::Bn254, "circuit.zkey");
     let changed = |file: &[u8], number: u32| {
         let (mut file, start) = (file.to_vec(), section(file, number).start + 3 * G2Affine::BYTES);
         let bytes = &mut file[start..start + G2Affine::BYTES];
@@ -112,8 +117,8 @@ fn every_list_in_g2_is_checked() {
     let of_key = verify(&r1cs(Curve::Bn254), &ptau, &changed(&key, Part::B2 as u32)).unwrap_err();
     let refusals = [List::Tau2 as u32, List::Lagrange2 as u32].map(of_powers);
     for (number, error) in refusals.into_iter().chain([(Part::B2 as u32, of_key.to_string())]) {
-        let place = format!("number 3 of section {number}");
-        assert!(error.contains(&place) && error.ends_with(OUTSIDE_SUBGROUP), "{error}");
+        let index = format!("number 3 of section {number}");
+        assert!(error.contains(&index) && error.ends_with(OUTSIDE_SUBGROUP), "{error}");
     }
 }
 
@@ -125,8 +130,8 @@ fn assert_no_contribution_takes_it<A: Point>(list: List) {
     ptau[end - A::BYTES..end].copy_from_slice(&to_zkey(&[(1..).find_map(with_x).unwrap()]));
     for contributor in [RANDOM, by(&beacon(10))] {
         let error = with_contribution(&ptau, contributor).unwrap_err().to_string();
-        let place = format!("of section {}", list as u32);
-        assert!(error.contains(&place) && error.ends_with(OUTSIDE_SUBGROUP), "{error}");
+        let index = format!("of section {}", list as u32);
+        assert!(error.contains(&index) && error.ends_with(OUTSIDE_SUBGROUP), "{error}");
     }
 }
 

@@ -49,8 +49,8 @@ fn fields<E: Engine>(at: &mut usize, kinds: &[Kind]) -> Vec<Field> {
     kinds.iter().map(field).collect()
 }
 
-fn change_point<A: Point>(list: &mut [u8], place: Index, how: u8) {
-    let start = place.index(list.len() / A::BYTES) * A::BYTES;
+fn change_point<A: Point>(list: &mut [u8], index: Index, how: u8) {
+    let start = index.index(list.len() / A::BYTES) * A::BYTES;
     let bytes = &mut list[start..start + A::BYTES];
     let point: A = from_zkey(bytes, true).unwrap();
     let changed = match how % 4 {
@@ -69,15 +69,16 @@ fn check_changes<E: Engine>(file: &[u8], fields: Vec<Field>, is_noticed: impl Fn
     assert!(!is_noticed(file));
     let cases = if is_long() { 40 } else { 1 };
     for (seed, (kind, bytes)) in (0..).zip(fields) {
-        let (rng_seed, failure_persistence) = (RngSeed::Fixed(seed), None);
+        let rng_seed = RngSeed::Fixed(seed);
+        let failure_persistence = None;
         let config = Config { rng_seed, failure_persistence, ..Config::with_cases(cases) };
-        let property = |(place, how): (Index, u8)| {
+        let property = |(index, how): (Index, u8)| {
             let mut changed = file.to_vec();
             let field = &mut changed[bytes.clone()];
             match kind {
-                Kind::G1 => change_point::<E::G1Affine>(field, place, how),
-                Kind::G2 => change_point::<E::G2Affine>(field, place, how),
-                Kind::Hash => *place.get_mut(field) ^= 1 << (how % 8),
+                Kind::G1 => change_point::<E::G1Affine>(field, index, how),
+                Kind::G2 => change_point::<E::G2Affine>(field, index, how),
+                Kind::Hash => *index.get_mut(field) ^= 1 << (how % 8),
             }
             assert!(is_noticed(&changed), "{}: {kind:?} in {bytes:?}", E::CURVE);
             Ok(())
@@ -92,7 +93,8 @@ fn changes_to_powers<E: Engine>() {
     let ptau = prepared(&with_contribution(&first, by(&beacon(10))).unwrap().1).unwrap();
     let lists = List::CONTRIBUTED.into_iter().chain(List::PREPARED.map(|(_, list)| list));
     let list = |list: List| (if list.is_in_g2() { G2 } else { G1 }, section(&ptau, list as u32));
-    let (mut all, mut states): (Vec<_>, _) = (lists.map(list).collect(), Vec::new());
+    let mut all: Vec<_> = lists.map(list).collect();
+    let mut states = Vec::new();
     let mut at = section(&ptau, 7).start + 4;
     for parameters in [0, BEACON_BYTES] {
         all.extend(fields::<E>(&mut at, &[G1, G2, G1, G1, G2, G1, G1, G1, G1, G1, G1, G2, G2, G2]));
@@ -114,7 +116,8 @@ fn changes_to_powers<E: Engine>() {
 
 fn changes_to_keys<E: Engine>() {
     use Kind::{G1, G2, Hash};
-    let (r1cs, ptau) = (r1cs(E::CURVE), file(E::CURVE, "powers.ptau"));
+    let r1cs = r1cs(E::CURVE);
+    let ptau = file(E::CURVE, "powers.ptau");
     let (_, first) = key_with_contribution(&new_key(E::CURVE, &ptau).unwrap().1, RANDOM).unwrap();
     let (_, key) = key_with_contribution(&first, by(&beacon(10))).unwrap();
     let parts = [Part::Ic, Part::A, Part::B1, Part::B2, Part::L, Part::H];
@@ -150,25 +153,27 @@ fn a_change_to_the_second_phase_is_refused() {
 #[test]
 fn damage_to_the_first_points_is_not_taken_for_a_public_secret() {
     let ptau = with_contribution(&new_powers(Bn254::CURVE, 2), RANDOM).unwrap().1;
-    let (g1, g2) = (ark_bn254::G1Affine::BYTES, ark_bn254::G2Affine::BYTES);
-    for (list, size, place, expected) in [
+    let g1 = ark_bn254::G1Affine::BYTES;
+    let g2 = ark_bn254::G2Affine::BYTES;
+    for (list, size, index, expected) in [
         (List::Tau1, g1, 0, "section 2"),
         (List::Tau2, g2, 0, "section 3"),
         (List::Tau1, g1, 1, "the powers were changed"),
         (List::Alpha1, g1, 0, "the powers were changed"),
     ] {
-        let (mut changed, start) = (ptau.clone(), section(&ptau, list as u32).start);
-        changed[start + place * size..][..2 * size].rotate_left(size);
+        let mut changed = ptau.clone();
+        let start = section(&ptau, list as u32).start;
+        changed[start + index * size..][..2 * size].rotate_left(size);
         let error = verified(&changed).unwrap_err();
         assert!(!error.is_forgeable() && error.to_string().contains(expected), "{error}");
     }
 }
 
 /// Doubles these points of a list.
-fn double<A: Point>(ptau: &mut [u8], list: List, places: impl IntoIterator<Item = usize>) {
+fn double<A: Point>(ptau: &mut [u8], list: List, indices: impl IntoIterator<Item = usize>) {
     let start = section(ptau, list as u32).start;
-    for place in places {
-        let bytes = &mut ptau[start + place * A::BYTES..][..A::BYTES];
+    for index in indices {
+        let bytes = &mut ptau[start + index * A::BYTES..][..A::BYTES];
         let point: A = from_zkey(bytes, true).unwrap();
         bytes.copy_from_slice(&to_zkey(&[(point + point).into_affine()]));
     }
@@ -194,14 +199,14 @@ fn each_false_power_is_found_without_the_hashes() {
         {
             // The places around the ends of chunks and lists.
             let is_chosen =
-                |place: &usize| is_long() || *place < 8 || matches!(place % 16, 0 | 14 | 15);
-            for place in (first..list.points(power)).filter(is_chosen) {
+                |index: &usize| is_long() || *index < 8 || matches!(index % 16, 0 | 14 | 15);
+            for index in (first..list.points(power)).filter(is_chosen) {
                 let mut changed = ptau.clone();
                 match list {
-                    List::Tau2 => double::<ark_bn254::G2Affine>(&mut changed, list, [place]),
-                    _ => double::<ark_bn254::G1Affine>(&mut changed, list, [place]),
+                    List::Tau2 => double::<ark_bn254::G2Affine>(&mut changed, list, [index]),
+                    _ => double::<ark_bn254::G1Affine>(&mut changed, list, [index]),
                 }
-                assert_contradicts(&changed, list, (power, place));
+                assert_contradicts(&changed, list, (power, index));
             }
         }
     }
@@ -211,21 +216,21 @@ fn false_powers_in_all_lists<E: Engine>() {
     const N: usize = 32;
     assert_eq!(ListSums::chunk_len(N.ilog2()), 8);
     let ptau = with_contribution(&new_powers(E::CURVE, N.ilog2()), RANDOM).unwrap().1;
-    let same_place_of_each_piece = (2..N).step_by(8).collect();
-    let whole_piece = (16..24).collect();
+    let same_index_of_each_chunk = (2..N).step_by(8).collect();
+    let whole_chunk = (16..24).collect();
     let other_stride = (8..N).chain(16..N).chain(24..N).collect();
-    for places in [vec![9], vec![N - 1], same_place_of_each_piece, whole_piece, other_stride] {
+    for indices in [vec![9], vec![N - 1], same_index_of_each_chunk, whole_chunk, other_stride] {
         let mut changed = ptau.clone();
-        for &place in &places {
-            double::<E::G2Affine>(&mut changed, List::Tau2, [place]);
+        for &index in &indices {
+            double::<E::G2Affine>(&mut changed, List::Tau2, [index]);
             for list in [List::Tau1, List::Alpha1, List::Beta1] {
-                double::<E::G1Affine>(&mut changed, list, [place]);
+                double::<E::G1Affine>(&mut changed, list, [index]);
             }
             // The high powers remain the low ones times the last of those.
-            let all = (N..2 * N - 1).filter(|_| place == N - 1);
-            double::<E::G1Affine>(&mut changed, List::Tau1, all.chain([N - 1 + place]));
+            let all = (N..2 * N - 1).filter(|_| index == N - 1);
+            double::<E::G1Affine>(&mut changed, List::Tau1, all.chain([N - 1 + index]));
         }
-        assert_contradicts(&changed, List::Tau1, (E::CURVE, places));
+        assert_contradicts(&changed, List::Tau1, (E::CURVE, indices));
     }
 }
 
@@ -247,8 +252,8 @@ fn changes_that_cancel_each_other_are_refused() {
     let start = section(&ptau, List::LagrangeAlpha as u32).start;
     for distance in 1..=16 {
         let mut changed = ptau.clone();
-        for (place, change) in [(1, A::generator()), (1 + distance, -A::generator())] {
-            let bytes = &mut changed[start + place * A::BYTES..][..A::BYTES];
+        for (index, change) in [(1, A::generator()), (1 + distance, -A::generator())] {
+            let bytes = &mut changed[start + index * A::BYTES..][..A::BYTES];
             let point = from_zkey::<A>(bytes, true).unwrap() + change;
             bytes.copy_from_slice(&to_zkey(&[point.into_affine()]));
         }
@@ -271,21 +276,26 @@ fn add_wave<E: Engine>(list: &mut [u8], first: E::ScalarField, ratio: E::ScalarF
 /// the highest one. But the contributors would divide that point by delta for a forger.
 fn waves_in_the_quotient<E: Engine>() {
     const DOMAIN: u64 = 16;
-    let (r1cs, root) = (r1cs(E::CURVE), root_of_unity::<E::ScalarField>(DOMAIN.ilog2() + 1));
+    let r1cs = r1cs(E::CURVE);
+    let root = root_of_unity::<E::ScalarField>(DOMAIN.ilog2() + 1);
     let ptau = with_contribution(&new_powers(E::CURVE, DOMAIN.ilog2()), RANDOM).unwrap().1;
-    let (ptau, mut refusals) = (prepared(&ptau).unwrap(), Vec::new());
+    let ptau = prepared(&ptau).unwrap();
+    let mut refusals = Vec::new();
     let (_, first) = new_key(E::CURVE, &ptau).unwrap();
     for turns in [None, Some(0), Some(1), Some(2), Some(DOMAIN - 1)] {
-        let (mut key, mut powers) = (first.clone(), ptau.clone());
+        let mut key = first.clone();
+        let mut powers = ptau.clone();
         if let Some(step) = turns.map(|turns| root.pow([turns])) {
-            let (list, end) = (section(&key, Part::H as u32), section(&ptau, 12).end);
+            let list = section(&key, Part::H as u32);
+            let end = section(&ptau, 12).end;
             let largest_domain = end - 2 * list.len()..end;
             add_wave::<E>(&mut key[list], step, step.square());
             add_wave::<E>(&mut powers[largest_domain], E::ScalarField::ONE, step);
         }
         let (_, key) = key_with_contribution(&key, RANDOM).unwrap();
-        let of_key = verify(&r1cs, &ptau, &key).map_err(|it| it.to_string().contains("list H"));
-        let of_powers = verified(&powers).map_err(|it| it.to_string().contains("section 12"));
+        let of_key =
+            verify(&r1cs, &ptau, &key).map_err(|error| error.to_string().contains("list H"));
+        let of_powers = verified(&powers).map_err(|error| error.to_string().contains("section 12"));
         refusals.push([of_key.err(), of_powers.err()]);
     }
     assert_eq!(refusals[0], [None; 2], "{}", E::CURVE);

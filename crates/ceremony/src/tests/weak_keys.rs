@@ -85,11 +85,13 @@ fn sound_keys_are_accepted() {
 #[test]
 fn a_key_without_a_first_phase_proves_only_as_a_test_key() {
     for curve in Curve::ALL {
-        let ((r1cs, witness), key) = (small_circuit(curve, 0), file(curve, "-no-powers.zkey"));
+        let (r1cs, witness) = small_circuit(curve, 0);
+        let key = file(curve, "-no-powers.zkey");
         assert!(matches!(forgeable(&r1cs, &key), LoadError::PublicPowers));
         let prover = Prover::open(None, open(&key), PointChecks::Full, TestKeys::Allow).unwrap();
         let proof = prover.prove(&witness, &mut rng(), &Stop::new()).unwrap();
-        let (bytes, points) = (prover.verifier().as_bytes(), prover.verifier().points());
+        let bytes = prover.verifier().as_bytes();
+        let points = prover.verifier().points();
         assert!(Verifier::from_bytes(curve, bytes).unwrap_err().is_forgeable());
         assert!(Verifier::from_points(points).unwrap_err().is_forgeable());
         for verifier in [
@@ -116,11 +118,12 @@ fn a_key_without_a_second_phase_proves_only_as_a_test_key() {
 #[test]
 fn a_test_key_with_another_fault_is_refused() {
     for curve in Curve::ALL {
-        let (mut key, g1) = (file(curve, "-beacon.zkey"), curve.g1_bytes());
+        let mut key = file(curve, "-beacon.zkey");
+        let g1 = curve.g1_bytes();
         let ic = section(&key, Part::Ic as u32).start;
         key.copy_within(ic..ic + g1, ic + g1);
         let error = Verifier::from_zkey_with(&mut open(&key), TestKeys::Allow).unwrap_err();
-        assert!(matches!(error, LoadError::FreeSignal { place: 1 }) && !error.is_forgeable());
+        assert!(matches!(error, LoadError::FreeSignal { index: 1 }) && !error.is_forgeable());
     }
 }
 
@@ -192,7 +195,8 @@ fn record<E: Engine>(mut delta: E::ScalarField, factors: &[(E::ScalarField, bool
     let start = section(&key, CONTRIBUTIONS).start;
     key.truncate(start + 64);
     key.extend((factors.len() as u32).to_le_bytes());
-    let (base, challenge) = (fixed.alpha1, [7; 64]);
+    let base = fixed.alpha1;
+    let challenge = [7; 64];
     let base2: E::G2Affine = HashRng::from_hash(&challenge).point();
     for (factor, is_beacon) in factors {
         delta *= factor;
@@ -214,7 +218,9 @@ fn records_on<E: Engine>() {
     let mut rng = rng();
     let [x, y, z] = [(); 3].map(|()| E::ScalarField::sample(&mut rng));
     let n = |number: i64| E::ScalarField::from(number);
-    let (one, beacon, secret) = (n(1), (y, true), (x, false));
+    let one = n(1);
+    let beacon = (y, true);
+    let secret = (x, false);
     assert_eq!(record::<E>(one, &[secret, beacon, (one, false)]), "Ok(())");
     assert_eq!(record::<E>(one, &[beacon, secret]), "Ok(())");
     // A beacon on a key that one machine made.
@@ -238,7 +244,8 @@ fn a_record_needs_a_factor_that_is_not_public() {
 #[test]
 fn the_record_of_another_key_vouches_for_nothing() {
     for curve in Curve::ALL {
-        let (mut key, sound) = (file(curve, "-beacon.zkey"), file(curve, ".zkey"));
+        let mut key = file(curve, "-beacon.zkey");
+        let sound = file(curve, ".zkey");
         key.truncate(section(&key, CONTRIBUTIONS).start - 12);
         let record = section(&sound, CONTRIBUTIONS);
         key.extend(&sound[record.start - 12..record.end]);
@@ -261,14 +268,16 @@ fn a_damaged_record_is_damage() {
 #[test]
 fn powers_of_tau_with_only_beacons_are_refused() {
     for curve in Curve::ALL {
-        let (mut powers, key) = (file(curve, "-beacon.ptau"), file(curve, "-beacon-powers.zkey"));
+        let mut powers = file(curve, "-beacon.ptau");
+        let key = file(curve, "-beacon-powers.zkey");
         check_secret(&mut open(&key)).unwrap();
         let error = verify(curve, &powers, &key).unwrap_err();
         assert!(error.is_forgeable() && matches!(error, SetupError::OnlyBeacons), "{error}");
         // A sound key with the wrong file is not forgeable.
         assert!(!verify(curve, &powers, &file(curve, ".zkey")).unwrap_err().is_forgeable());
         let sound = file(curve, ".ptau");
-        let (own, other) = (section(&powers, 7), section(&sound, 7));
+        let own = section(&powers, 7);
+        let other = section(&sound, 7);
         powers.splice(own.start - 12..own.end, sound[other.start - 12..other.end].iter().copied());
         assert!(matches!(verify(curve, &powers, &key), Err(SetupError::ForeignRecord)));
     }
@@ -276,10 +285,13 @@ fn powers_of_tau_with_only_beacons_are_refused() {
 
 fn other_generators_on<E: Engine>() {
     let (r1cs, witness) = small_circuit(E::CURVE, 0);
-    let (mut key, g1, g2) = (own_key(&r1cs), E::G1Affine::BYTES, E::G2Affine::BYTES);
+    let mut key = own_key(&r1cs);
+    let g1 = E::G1Affine::BYTES;
+    let g2 = E::G2Affine::BYTES;
     let factor = E::ScalarField::sample(&mut rng()).square();
     let end = section(&key, 2).end;
-    let lists = [Part::Ic, Part::A, Part::B1, Part::L, Part::H].map(|it| section(&key, it as u32));
+    let lists =
+        [Part::Ic, Part::A, Part::B1, Part::L, Part::H].map(|part| section(&key, part as u32));
     // alpha1 and beta1, and delta1.
     let fixed = [end - 3 * (g1 + g2)..end - g1 - 3 * g2, end - g1 - g2..end - g2];
     for points in lists.into_iter().chain(fixed) {

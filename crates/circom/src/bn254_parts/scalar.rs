@@ -8,7 +8,7 @@ pub(super) type Scalar = [u64; 4];
 #[inline]
 pub(super) fn scalar(bytes: &[u8; 32]) -> Scalar {
     let (words, _) = bytes.as_chunks();
-    std::array::from_fn(|place| u64::from_le_bytes(words[place]))
+    std::array::from_fn(|index| u64::from_le_bytes(words[index]))
 }
 
 /// The number, if it is below 2^128.

@@ -40,7 +40,8 @@ fn row(sums: [&[(u32, i64)]; 3]) -> Row {
 }
 
 fn r1cs(curve: Curve, rows: &[Row]) -> Cursor<Vec<u8>> {
-    let (mut matrices, mut coefficients) = (<[Matrix; 3]>::default(), Vec::new());
+    let mut matrices = <[Matrix; 3]>::default();
+    let mut coefficients = Vec::new();
     for (matrix, sum) in rows.iter().flat_map(|row| row.iter().enumerate()) {
         matrices[matrix].push(sum.iter().map(|(wire, value)| {
             coefficients.push(bytes(value, curve));
@@ -78,10 +79,14 @@ fn found_in_key(rows: &[Row]) -> Vec<Bn254Part> {
             }
         }
     }
-    let (g1, g2) = (vec![0; Bls12_381.g1_bytes()], vec![0; Bls12_381.g2_bytes()]);
+    let g1 = vec![0; Bls12_381.g1_bytes()];
+    let g2 = vec![0; Bls12_381.g2_bytes()];
     let [alpha1, beta1, delta1] = [(); 3].map(|()| g1.clone());
     let [beta2, gamma2, delta2] = [(); 3].map(|()| g2.clone());
-    let (curve, wires, public_signals, domain) = (Bls12_381, 1, 0, 1);
+    let curve = Bls12_381;
+    let wires = 1;
+    let public_signals = 0;
+    let domain = 1;
     let header = ZkeyHeader {
         curve,
         wires,
@@ -257,9 +262,9 @@ fn a_hash_is_found_by_a_constant_with_either_sign_and_with_a_key_added() {
     }
 }
 
-fn found_in_generator(pieces: &[&[u8]]) -> Vec<Bn254Part> {
+fn found_in_generator(chunks: &[&[u8]]) -> Vec<Bn254Part> {
     // The first piece lies across the end of a chunk.
-    let file = [vec![1; (1 << 20) - 20], pieces.concat()].concat();
+    let file = [vec![1; (1 << 20) - 20], chunks.concat()].concat();
     Bn254Parts::of_generator(&mut &file[..], &|| false).unwrap().iter().collect()
 }
 
@@ -269,7 +274,8 @@ fn a_generator_needs_a_template_and_the_constants_of_baby_jubjub_without_those_o
         |head: [u8; 8], value: BigInt| [&head[..], &bytes(&(value << 256), Bls12_381)].concat();
     let small = |value: u32| constant((0x40 << 56 | u64::from(value)).to_le_bytes(), value.into());
     let large = |digits| constant((0xc0u64 << 56).to_le_bytes(), hex(digits));
-    let (a, d) = (&small(168_700), &small(168_696));
+    let a = &small(168_700);
+    let d = &small(168_696);
     let template = b"Error in template BabyCheck_0\0";
     assert_eq!(found_in_generator(&[template, a, d]), [BabyJubjub]);
     assert_eq!(found_in_generator(&[template, a, d, &large(JUBJUB_D)]), []);

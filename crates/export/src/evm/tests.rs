@@ -51,9 +51,9 @@ impl Chain {
 
     /// Whether the contract answers `true`. Everything else must be `false` or a revert.
     fn accepts(&mut self, data: Vec<u8>) -> bool {
-        self.call(data).0.is_some_and(|answer| {
-            let number = BigUint::from_bytes_be(&answer);
-            assert!(answer.len() == 32 && number <= 1u8.into(), "{answer:?}");
+        self.call(data).0.is_some_and(|response| {
+            let number = BigUint::from_bytes_be(&response);
+            assert!(response.len() == 32 && number <= 1u8.into(), "{response:?}");
             number == 1u8.into()
         })
     }
@@ -209,7 +209,8 @@ fn with_solar_the_compiled_contracts_are_those_in_the_source() {
         assert!(output.status.success(), "{name}: {stderr}");
         let json: Value = serde_json::from_slice(&output.stdout).unwrap();
         let contracts = json["contracts"].as_object().unwrap();
-        let (_, contract) = contracts.iter().max_by_key(|(it, _)| it.ends_with(":Heir")).unwrap();
+        let (_, contract) =
+            contracts.iter().max_by_key(|(name, _)| name.ends_with(":Heir")).unwrap();
         let code = contract["bin"].as_str().unwrap();
         if env::var_os("REGENERATE").is_some() {
             fs::write(path(&name, "hex"), format!("{code}\n")).unwrap();
@@ -250,15 +251,17 @@ fn the_call_has_the_selector_of_its_function() {
 
 /// The call for the files of snarkjs. Our reader would refuse the numbers that are out of range.
 fn unchecked_call(curve: Curve, public: &str, proof: &str) -> Vec<u8> {
-    let [public, proof]: [Value; 2] = [public, proof].map(|it| serde_json::from_str(it).unwrap());
+    let [public, proof]: [Value; 2] =
+        [public, proof].map(|json| serde_json::from_str(json).unwrap());
     let number = |json: &Value| json.as_str().unwrap().parse::<BigUint>().unwrap().to_bytes_be();
     let part = |json: &Value, z: &Value| if z == "0" { vec![0] } else { number(json) };
     let [a, b, c] = ["pi_a", "pi_b", "pi_c"].map(|name| &proof[name]);
-    let [a, c] = [a, c].map(|it| G1Point { x: part(&it[0], &it[2]), y: part(&it[1], &it[2]) });
+    let [a, c] = [a, c]
+        .map(|point| G1Point { x: part(&point[0], &point[2]), y: part(&point[1], &point[2]) });
     let [x, y] = [0, 1].map(|i| [0, 1].map(|j| part(&b[i][j], &b[2][0])));
     let signal = |json| {
         let bytes = padded(&number(json), 32);
-        std::array::from_fn(|place| bytes[31 - place])
+        std::array::from_fn(|index| bytes[31 - index])
     };
     let signals: Vec<_> = public.as_array().into_iter().flatten().map(signal).collect();
     calldata(&ProofPoints { curve, a, b: G2Point { x, y }, c }, &signals)
@@ -268,7 +271,9 @@ fn unchecked_call(curve: Curve, public: &str, proof: &str) -> Vec<u8> {
 #[test]
 #[ignore = "needs ZKPNET_EVM"]
 fn the_contracts_agree_with_the_table_of_claims() {
-    for claim in table::claims("contract").into_iter().filter(|it| !it.verdict.ends_with("key")) {
+    for claim in
+        table::claims("contract").into_iter().filter(|claim| !claim.verdict.ends_with("key"))
+    {
         let [key, public, proof] = &claim.files;
         let key = crate::snarkjs::read_verification_key(key.as_bytes()).unwrap();
         let chains = if key == fixtures::example(key.curve).key {
@@ -290,18 +295,18 @@ fn the_contracts_refuse_other_lengths() {
         let Example { proof, signals, .. } = fixtures::example(curve);
         let good = calldata(&proof, &signals);
         for mut chain in contracts(curve) {
-            for (place, change) in [(4 + 95, 32), (4 + 95, 1), (4 + 63, 32), (4 + 31, 32)] {
+            for (index, change) in [(4 + 95, 32), (4 + 95, 1), (4 + 63, 32), (4 + 31, 32)] {
                 let mut call = good.clone();
-                call[place] = call[place].wrapping_sub(change);
+                call[index] = call[index].wrapping_sub(change);
                 assert!(!chain.accepts(call));
             }
             for length in [0, 3, 4, 68, 100, good.len() - 32, good.len() - 1] {
                 assert!(!chain.accepts(good[..length].to_vec()));
             }
             // Lengths and places near 2^256.
-            for place in [4, 36, 68, good.len() - 32 * 4] {
+            for index in [4, 36, 68, good.len() - 32 * 4] {
                 let mut call = good.clone();
-                call[place..place + 32].fill(0xff);
+                call[index..index + 32].fill(0xff);
                 assert!(!chain.accepts(call));
             }
         }
@@ -397,7 +402,7 @@ fn the_interface_of_snarkjs_has_the_lines_that_build_scripts_edit() {
     for curve in Curve::ALL {
         let source = solidity_with(&fixtures::example(curve).key, "groth16", Interface::Snarkjs);
         assert!(source.contains("\npragma solidity >=0.7.0 <0.9.0;\n"));
-        let heads: Vec<_> = source.lines().filter(|it| it.contains("verifyProof")).collect();
+        let heads: Vec<_> = source.lines().filter(|line| line.contains("verifyProof")).collect();
         let head = "    function verifyProof(uint256[POINT] calldata a, uint256[SECOND] calldata b, \
             uint256[POINT] calldata c, uint256[3] calldata signals) public view returns (bool) {";
         assert_eq!(heads, [sized(head, curve)]);
@@ -413,8 +418,8 @@ fn the_interface_of_snarkjs_has_the_lines_that_build_scripts_edit() {
 fn a_chain_without_the_precompiles_accepts_no_proof() {
     let Example { proof, signals, key } = fixtures::example(Curve::Bls12_381);
     let mut chain = Chain::new(general(&key), "Cancun").unwrap();
-    let (answer, _) = chain.call(calldata(&proof, &signals));
-    assert_eq!(answer.unwrap(), vec![0; 32]);
+    let (response, _) = chain.call(calldata(&proof, &signals));
+    assert_eq!(response.unwrap(), vec![0; 32]);
 }
 
 #[test]
@@ -483,8 +488,8 @@ fn one_contract_serves_any_number_of_signals() {
             let Example { proof, key, mut signals } = with_signals(curve, signals);
             let mut chain = contracts(curve).into_iter().next().unwrap();
             chain.replace_key(super::key(&key));
-            let (answer, gas) = chain.call(calldata(&proof, &signals));
-            assert_eq!(answer.unwrap(), word(1), "{curve}, {} signals", signals.len());
+            let (response, gas) = chain.call(calldata(&proof, &signals));
+            assert_eq!(response.unwrap(), word(1), "{curve}, {} signals", signals.len());
             let thousands = (gas + 500) / 1000;
             row += &format!(" {thousands},000 |");
             if let Some(signal) = signals.last_mut() {
@@ -499,7 +504,8 @@ fn one_contract_serves_any_number_of_signals() {
 #[test]
 fn the_estimate_of_a_contracts_size_follows_the_compiled_code() {
     for curve in Curve::ALL {
-        let (key, code) = (fixtures::example(curve).key, compiled(&format!("age-check-{curve}")));
+        let key = fixtures::example(curve).key;
+        let code = compiled(&format!("age-check-{curve}"));
         let estimate = fixed_code_bytes(curve) + 3 * signal_code_bytes(curve);
         assert!((estimate - 600..=estimate).contains(&code.len()), "{curve}: {}", code.len());
         let [second, third] = [2, 3].map(|signal| {

@@ -45,7 +45,7 @@ pub struct Tuning {
     /// The threads for each multiprocessor and resident block.
     pub block_slices: u32,
     /// After this time, a proof counts as hanging.
-    pub patience: Duration,
+    pub wait_limit: Duration,
     /// A card is not used for this time after its first fault.
     pub pause: Duration,
     /// What it costs to start a card whose kernels the driver has compiled before.
@@ -62,7 +62,7 @@ impl Default for Tuning {
             slice_len_min: 8,
             slice_len: 64,
             block_slices: BLOCK_THREADS,
-            patience: Duration::from_secs(60),
+            wait_limit: Duration::from_secs(60),
             pause: Duration::from_secs(15),
             start: Duration::from_millis(1000),
             proof_min: Duration::from_millis(3),

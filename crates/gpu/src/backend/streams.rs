@@ -59,7 +59,7 @@ impl Streams<'_> {
         self.queue.submit(stream, command)?;
         // Most kernels are shorter than a pause.
         while self.queue.poll(stream)?.is_none() {
-            if began.elapsed() > self.program.tuning.patience {
+            if began.elapsed() > self.program.tuning.wait_limit {
                 return Err(DeviceError::Hang);
             }
         }
@@ -69,7 +69,7 @@ impl Streams<'_> {
 
     /// Waits until one of the streams is idle. Returns it, with its download.
     pub(super) fn wait(&mut self, streams: &[usize]) -> Result<(usize, Wiped<u8>), DeviceError> {
-        wait_for(&*self.program.device, self.queue, streams, self.program.tuning.patience)
+        wait_for(&*self.program.device, self.queue, streams, self.program.tuning.wait_limit)
     }
 }
 
@@ -78,12 +78,12 @@ pub(crate) fn wait_for(
     device: &dyn Device,
     queue: &mut dyn Queue,
     streams: &[usize],
-    patience: Duration,
+    wait_limit: Duration,
 ) -> Result<(usize, Wiped<u8>), DeviceError> {
     let began = Instant::now();
     loop {
         // A process that was paused looks once more before it blames the device.
-        let is_late = began.elapsed() > patience;
+        let is_late = began.elapsed() > wait_limit;
         for stream in streams {
             if let Some(download) = queue.poll(*stream)? {
                 return Ok((*stream, download));

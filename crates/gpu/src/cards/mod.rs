@@ -23,9 +23,9 @@ pub use zkpnet_system::device_choice::{Choice, ChoiceError};
 
 /// The longest wait for a start, which includes compiling the kernels. It ends before a worker
 /// without progress loses its tasks.
-const START_PATIENCE: Duration = Duration::from_secs(120);
+const START_WAIT_LIMIT: Duration = Duration::from_secs(120);
 /// The longest wait for the driver to open the cards.
-const OPEN_PATIENCE: Duration = Duration::from_secs(30);
+const OPEN_WAIT_LIMIT: Duration = Duration::from_secs(30);
 
 /// What has happened to a card.
 pub enum Event<'a> {
@@ -34,13 +34,13 @@ pub enum Event<'a> {
     /// A card is taken out of use.
     Fault(&'a Card, &'a DeviceError),
     /// A circuit does not fit into a card's free memory.
-    NoRoom(&'a Card),
+    NoSpace(&'a Card),
     /// There is a driver, but one of its cards, or all of them, cannot be used.
     Unusable(&'a OpenError),
 }
 
 impl Event<'_> {
-    pub const fn is_news(&self) -> bool {
+    pub const fn is_notable(&self) -> bool {
         !matches!(self, Self::Proved { is_first: false, .. })
     }
 }
@@ -50,7 +50,7 @@ impl fmt::Display for Event<'_> {
         match self {
             Self::Proved { card, .. } => write!(f, "proving on {card}"),
             Self::Fault(card, error) => write!(f, "{card} is taken out of use: {error}"),
-            Self::NoRoom(card) => {
+            Self::NoSpace(card) => {
                 write!(f, "{card} has too little free memory for a circuit")
             }
             Self::Unusable(error) => write!(f, "a GPU is not used: {error}"),
@@ -170,7 +170,7 @@ impl Cards {
         let (sender, opened) = mpsc::channel();
         let cards = Arc::clone(self);
         drop(std::thread::Builder::new().spawn(move || sender.send(cards.open().map(drop))));
-        let opened = opened.recv_timeout(OPEN_PATIENCE).unwrap_or(Err(DeviceError::Hang.into()));
+        let opened = opened.recv_timeout(OPEN_WAIT_LIMIT).unwrap_or(Err(DeviceError::Hang.into()));
         let Err(error) = opened else { return Ok(()) };
         if self.choice.demands_card() {
             return Err(error);
@@ -255,7 +255,7 @@ impl Cards {
             cards.started.notify_all();
         };
         starts.each[curve as usize] = Some(match std::thread::Builder::new().spawn(work) {
-            Ok(_) => Start::Running { deadline: Instant::now() + START_PATIENCE },
+            Ok(_) => Start::Running { deadline: Instant::now() + START_WAIT_LIMIT },
             Err(_) => Start::Failed(DeviceError::OutOfMemory.into()),
         });
     }
@@ -273,9 +273,9 @@ impl Cards {
                 Start::Opened
             }
             Err(error) => {
-                let is_news = lock(&self.starts).pause.begin(self.tuning.pause);
+                let is_notable = lock(&self.starts).pause.begin(self.tuning.pause);
                 let is_absent = matches!(error, OpenError::NoDriver | OpenError::NoCard);
-                if is_news && !is_absent && !self.choice.demands_card() {
+                if is_notable && !is_absent && !self.choice.demands_card() {
                     (self.report)(&Event::Unusable(&error));
                 }
                 Start::Failed(error)

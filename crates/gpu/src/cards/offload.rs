@@ -66,7 +66,7 @@ struct History {
     on_cpu: Option<Duration>,
     on_card: Option<Duration>,
     /// By the position of a card that has lacked memory for the circuit.
-    no_room: BTreeMap<usize, Pause>,
+    no_space: BTreeMap<usize, Pause>,
 }
 
 /// Says that the CPU has to prove. It goes to [`Offload::take_over`].
@@ -157,15 +157,15 @@ impl Offload {
             && !history.proofs.is_multiple_of(RETRY_INTERVAL);
         let on_card = history.on_card.filter(|_| is_judged).unwrap_or(self.cards.tuning.proof_min);
         let gain = history.on_cpu.unwrap_or_else(|| self.size.cpu_time()).saturating_sub(on_card);
-        let no_room = history.no_room.clone();
+        let no_space = history.no_space.clone();
         drop(history);
         let is_wanted = self.cards.choice.demands_card() || !gain.is_zero();
         if !is_wanted || !self.cards.are_ready(self.size.curve, gain) {
             return Vec::new();
         }
         let rank = |(position, card): (usize, &Card)| {
-            let has_room = no_room.get(&position).is_none_or(|pause| pause.is_over());
-            Some((card.rank(self.id).filter(|_| has_room)?, position))
+            let has_capacity = no_space.get(&position).is_none_or(|pause| pause.is_over());
+            Some((card.rank(self.id).filter(|_| has_capacity)?, position))
         };
         let mut ranked = Vec::from_iter(self.cards.opened().iter().enumerate().filter_map(rank));
         ranked.sort_unstable();
@@ -178,13 +178,13 @@ impl Offload {
             Failure::Stopped => return Fallback::default(),
             Failure::Device(DeviceError::OutOfMemory) => {
                 if lock(&self.history)
-                    .no_room
+                    .no_space
                     .entry(position)
                     .or_default()
                     .begin(self.cards.tuning.pause)
                 {
                     card.count_lack_of_memory();
-                    (self.cards.report)(&Event::NoRoom(card));
+                    (self.cards.report)(&Event::NoSpace(card));
                 }
                 return Fallback::default();
             }

@@ -124,7 +124,7 @@ fn run(
     input: &[u8],
     output_bytes: usize,
 ) -> Result<(Vec<u8>, Duration), DeviceError> {
-    let patience = Tuning::default().patience;
+    let wait_limit = Tuning::default().wait_limit;
     let input = Allocation::with_content(device, input.to_vec())?;
     let output = Allocation::new(device, output_bytes)?;
     let buffers = &[input.region, output.region];
@@ -133,7 +133,8 @@ fn run(
     let mut complete = |command: Command<'_>| {
         let began = Instant::now();
         queue.submit(0, command)?;
-        wait_for(&**device, &mut *queue, &[0], patience).map(|(_, bytes)| (bytes, began.elapsed()))
+        wait_for(&**device, &mut *queue, &[0], wait_limit)
+            .map(|(_, bytes)| (bytes, began.elapsed()))
     };
     let launch = Command::Launch { kernel, threads: threads as u32, buffers, arguments: &[] };
     complete(launch)?;

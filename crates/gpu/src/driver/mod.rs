@@ -22,7 +22,7 @@ use crate::ir::ptx::{CAPABILITY_MIN, Ptx};
 use crate::threads::{lock, thread_like_current};
 
 /// The longest wait for one call of the driver, which may compile a kernel.
-const CALL_PATIENCE: Duration = Duration::from_secs(120);
+const CALL_WAIT_LIMIT: Duration = Duration::from_secs(120);
 /// How often a caller that waits looks whether a proof has given the card up.
 const LOOK_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -157,7 +157,7 @@ impl Context {
         let (sender, outcome) = mpsc::channel();
         let work = move || drop(sender.send(context.enter(calls)));
         thread_like_current().spawn(work).map_err(|_| DeviceError::OutOfMemory)?;
-        for _ in 0..CALL_PATIENCE.div_duration_f32(LOOK_INTERVAL) as u32 {
+        for _ in 0..CALL_WAIT_LIMIT.div_duration_f32(LOOK_INTERVAL) as u32 {
             match outcome.recv_timeout(LOOK_INTERVAL) {
                 Ok(outcome) => return outcome,
                 Err(RecvTimeoutError::Timeout) if !self.is_abandoned.load(Ordering::Relaxed) => {}

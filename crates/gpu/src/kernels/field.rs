@@ -127,7 +127,7 @@ impl Field {
     }
 
     fn prime_products<'k>(&self, products: &[Factors<'_, 'k>]) -> Element<'k> {
-        self.assert_room(products.len());
+        self.assert_capacity(products.len());
         let name = format!("products{}", products.len());
         self.routine(&name, &products.as_flattened().concat(), |factors| {
             self.montgomery(factors[0].builder(), |row, sum| {
@@ -140,7 +140,7 @@ impl Field {
 
     /// Each limb is multiplied by itself, and by twice the higher ones.
     fn prime_square<'k>(&self, a: &[Word<'k>]) -> Element<'k> {
-        self.assert_room(2);
+        self.assert_capacity(2);
         let k = a[0].builder();
         let doubled = plain_sum(a, a);
         self.montgomery(k, |row, sum| {
@@ -155,7 +155,7 @@ impl Field {
     }
 
     /// So many products and a multiple of the modulus must fit into the accumulator.
-    fn assert_room(&self, products: usize) {
+    fn assert_capacity(&self, products: usize) {
         assert!((&self.modulus * (products + 1)).bits() <= 32 * self.limbs as u64);
     }
 

@@ -34,7 +34,7 @@ impl Machine {
         let events = Arc::new(Mutex::new(Vec::new()));
         let heard = Arc::clone(&events);
         let report = move |event: &Event<'_>| {
-            heard.lock().unwrap().extend(event.is_news().then(|| event.to_string()))
+            heard.lock().unwrap().extend(event.is_notable().then(|| event.to_string()))
         };
         let cards =
             Cards::new(choice, Box::new(Interpreters(devices.clone())), tuning, Box::new(report));
@@ -270,8 +270,8 @@ fn idle_keys_make_way_and_a_key_that_does_not_fit_is_proved_on_the_cpu() {
     assert!(!circuits[2].uses_card() && !circuits[2].uses_card());
     device.limit_memory(one * 3 / 2);
     assert!(circuits[1].uses_card(), "the card is not to blame");
-    let no_room = "GPU 0 (interpreter) has too little free memory for a circuit";
-    assert_eq!(machine.take_events(), [IN_USE, no_room]);
+    let no_space = "GPU 0 (interpreter) has too little free memory for a circuit";
+    assert_eq!(machine.take_events(), [IN_USE, no_space]);
 }
 
 #[test]

@@ -31,7 +31,7 @@ pub const TINY: Tuning = Tuning {
     slice_len_min: 2,
     slice_len: 2,
     block_slices: 8,
-    patience: Duration::from_millis(50),
+    wait_limit: Duration::from_millis(50),
     pause: Duration::from_secs(3600),
     start: Duration::from_secs(3600),
     proof_min: Duration::ZERO,

@@ -70,11 +70,11 @@ pub fn check<E: Engine>(
     let mut check = Check::<E> { source, domain, wires: values, watch, total: E::G1::ZERO };
     let of_wires = |wire| integer(check.wires.get(wire));
     check.total += summed::<E>(file.prepared_part(PreparedPart::Wires)?, watch, &of_wires)?;
-    let private = |place| of_wires(place + public_signals as usize + 1);
+    let private = |index| of_wires(index + public_signals as usize + 1);
     let of_l = summed::<E>(file.part(Part::L)?, watch, &private)?;
     let h = check.quotient(file, preparation, [random(size), random(size)])?;
     let scalars = check.domain.numerator_from_quotient(h);
-    let of_h = |odd_root| scalars[check.domain.place_of(odd_root)].integer();
+    let of_h = |odd_root| scalars[check.domain.index_of(odd_root)].integer();
     if check.total == of_l + summed::<E>(file.part(Part::H)?, watch, &of_h)? {
         return Ok(());
     }
@@ -143,15 +143,15 @@ impl<E: Engine> Check<'_, '_, E> {
     ) -> Result<Vec<E::Fr>, LoadError> {
         let left = constants.map(|is_folded| if is_folded { Terms::Variables } else { Terms::All });
         let [a, b] = [self.used(file, 0, left[0])?, self.used(file, 1, left[1])?];
-        let mut h = self.list(file, PreparedPart::Rows, &of_rows, |it| a[it] || b[it])?;
+        let mut h = self.list(file, PreparedPart::Rows, &of_rows, |wire| a[wire] || b[wire])?;
         let [a, b] = [self.used(file, 0, Terms::All)?, self.used(file, 1, Terms::All)?];
         let c = if has_c {
             let mut c = self.rows(file, 2, Terms::All, Wires::get)?;
-            let linear = c.iter_mut().enumerate().filter(|(place, _)| !(a[*place] && b[*place]));
+            let linear = c.iter_mut().enumerate().filter(|(index, _)| !(a[*index] && b[*index]));
             linear.for_each(|(_, c)| *c = Scalar::ZERO);
             c
         } else {
-            self.list(file, PreparedPart::Products, &of_products, |it| a[it] && b[it])?
+            self.list(file, PreparedPart::Products, &of_products, |wire| a[wire] && b[wire])?
         };
         self.with_derivative(&mut h, &c, |_| <E::Fr as Scalar>::ZERO - Scalar::ONE)?;
         drop(c);
@@ -159,8 +159,8 @@ impl<E: Engine> Check<'_, '_, E> {
             if constants[matrix] {
                 let x = self.rows(file, matrix, Terms::Constants, Wires::get)?;
                 let y = self.rows(file, 1 - matrix, other, Wires::get)?;
-                self.with_derivative(&mut h, &x, |place| y[place])?;
-                self.with_derivative(&mut h, &y, |place| x[place])?;
+                self.with_derivative(&mut h, &x, |index| y[index])?;
+                self.with_derivative(&mut h, &y, |index| x[index])?;
             }
         }
         Ok(h)
@@ -174,8 +174,8 @@ impl<E: Engine> Check<'_, '_, E> {
         factor: impl Fn(usize) -> E::Fr,
     ) -> Result<(), LoadError> {
         let derivative = self.domain.derivative(x);
-        for (place, h) in h.iter_mut().enumerate() {
-            *h += derivative[self.domain.leaf_of(place)] * factor(place);
+        for (index, h) in h.iter_mut().enumerate() {
+            *h += derivative[self.domain.leaf_of(index)] * factor(index);
         }
         self.watch.check()
     }
@@ -195,12 +195,12 @@ impl<E: Engine> Check<'_, '_, E> {
             PointChecks::Full,
             |first, points| {
                 for (row, point) in (first..).zip(points) {
-                    let place = self.domain.place_of_row(row);
-                    if !point.is_zero() || is_needed(place) {
-                        scalars[place] = Scalar::from_prime(weights.get(row + 1));
+                    let index = self.domain.index_of_row(row);
+                    if !point.is_zero() || is_needed(index) {
+                        scalars[index] = Scalar::from_prime(weights.get(row + 1));
                     }
                 }
-                let scalar = |row| scalars[self.domain.place_of_row(row)].integer();
+                let scalar = |row| scalars[self.domain.index_of_row(row)].integer();
                 self.total += msm::<E::Group1>(points, (first..).map(scalar));
                 self.watch.advance(points.len())
             },
@@ -228,7 +228,8 @@ impl<E: Engine> Check<'_, '_, E> {
         value_of: fn(&Wires<E::ScalarField>, usize) -> E::ScalarField,
     ) -> Result<Vec<E::Fr>, LoadError> {
         let mut values = vec![<E::Fr as Scalar>::ZERO; self.domain.size()];
-        let (domain, wires) = (&self.domain, &self.wires);
+        let domain = &self.domain;
+        let wires = &self.wires;
         entries::<E::ScalarField>(self.source.as_deref_mut(), file, self.watch, |entry| {
             let Entry { matrix, row, wire, value } = entry;
             let factor = match (terms, wire) {
@@ -237,7 +238,7 @@ impl<E: Engine> Check<'_, '_, E> {
                 (Terms::Constants, 0) => E::ScalarField::ONE,
                 _ => value_of(wires, wire),
             };
-            values[domain.place_of_row(row)] += Scalar::from_prime(value * factor);
+            values[domain.index_of_row(row)] += Scalar::from_prime(value * factor);
         })?;
         Ok(values)
     }

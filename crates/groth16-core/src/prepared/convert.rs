@@ -208,13 +208,14 @@ impl<E: Engine> Converter<'_, E> {
             self.fold(&mut wires, 0, first_wire, &self.of_constants(&constants[1], &rows)?)?;
         }
         // With these values, only a row that is zero for every witness is zero.
-        let (one, ratio) = (E::ScalarField::ONE, E::ScalarField::sample(&mut UnwrapErr(SysRng)));
+        let one = E::ScalarField::ONE;
+        let ratio = E::ScalarField::sample(&mut UnwrapErr(SysRng));
         let values = geometric(one, ratio).take(wires.len());
         let values: Vec<_> = values.map(|value| integer_to_bytes(&integer(value))).collect();
         let [a, b, c] = self.constraints.unchecked_rows(&self.domain, &values, [folds_a, folds_b]);
-        let is_used = |values: &[E::Fr], place: usize| values[place].words() != [0; 4];
-        let rows = self.by_row(&rows, |place| is_used(&a, place) || is_used(&b, place));
-        let mut products = self.by_row(&products, |place| is_used(&c, place));
+        let is_used = |values: &[E::Fr], index: usize| values[index].words() != [0; 4];
+        let rows = self.by_row(&rows, |index| is_used(&a, index) || is_used(&b, index));
+        let mut products = self.by_row(&products, |index| is_used(&c, index));
         if has_c {
             self.fold(&mut wires, 2, 0, &std::mem::take(&mut products))?;
         }
@@ -246,10 +247,13 @@ impl<E: Engine> Converter<'_, E> {
 
     /// The points for the values of n² h, and the points for the values of c in the term −Dc.
     fn of_rows(&self, key: &mut KeyFile<'_>) -> Result<[Vec<E::G1Affine>; 2], LoadError> {
-        let (size, transposed) = (self.domain.size(), &self.transposed);
+        let size = self.domain.size();
+        let transposed = &self.transposed;
         let mut rows = vec![E::G1Affine::zero(); size];
         read_list::<E::Group1>(key, Part::H, PointChecks::AlreadyDone, |first, chunk| {
-            (first..).zip(chunk).for_each(|(root, it)| rows[self.domain.place_of(root)] = *it);
+            (first..)
+                .zip(chunk)
+                .for_each(|(root, value)| rows[self.domain.index_of(root)] = *value);
             Ok(())
         })?;
         // X^n − 1 is −2 on the odd roots. The iNTT multiplies by n, and the scalars are n² h.
@@ -273,8 +277,10 @@ impl<E: Engine> Converter<'_, E> {
         constants: &[E::Fr],
         rows: &[E::G1Affine],
     ) -> Result<Vec<E::G1Affine>, LoadError> {
-        let (mut first, mut second) = (rows.to_vec(), rows.to_vec());
-        let (derivative, transposed) = (self.domain.derivative(constants), &self.transposed);
+        let mut first = rows.to_vec();
+        let mut second = rows.to_vec();
+        let derivative = self.domain.derivative(constants);
+        let transposed = &self.transposed;
         transposed.batched.scale(&mut first, &|leaf| derivative[leaf].integer())?;
         transposed
             .batched
@@ -292,9 +298,9 @@ impl<E: Engine> Converter<'_, E> {
 
     /// Puts points into the order of the rows. Those at unwanted places become infinity.
     fn by_row(&self, points: &[E::G1Affine], wants: impl Fn(usize) -> bool) -> Vec<E::G1Affine> {
-        let places = (0..points.len()).map(|row| self.domain.place_of_row(row));
-        let point = |place| wants(place).then(|| points[self.domain.leaf_of(place)]);
-        places.map(|place| point(place).unwrap_or_else(AffineRepr::zero)).collect()
+        let indices = (0..points.len()).map(|row| self.domain.index_of_row(row));
+        let point = |index| wants(index).then(|| points[self.domain.leaf_of(index)]);
+        indices.map(|index| point(index).unwrap_or_else(AffineRepr::zero)).collect()
     }
 
     /// Adds to each wire from `first_wire` on its column of a matrix times the points of the rows.

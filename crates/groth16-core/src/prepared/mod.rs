@@ -57,17 +57,18 @@ impl Prepared {
         domain: &Domain<E::Fr>,
         instructions: Instructions,
     ) -> Result<(Self, Query<E::Group1>), LoadError> {
-        let room = file.header().wires as usize + if has_c { 1 } else { 2 } * domain.size();
-        let mut points = BasesBuilder::new(room, instructions);
+        let capacity = file.header().wires as usize + if has_c { 1 } else { 2 } * domain.size();
+        let mut points = BasesBuilder::new(capacity, instructions);
         let wires = Wires::read(file.prepared_part(PreparedPart::Wires)?, 0, &mut points)?;
         let mut read = |part| read_finite(file.prepared_part(part)?, &mut points);
-        let (mut rows, mut products) = (read(PreparedPart::Rows)?, read(PreparedPart::Products)?);
+        let mut rows = read(PreparedPart::Rows)?;
+        let mut products = read(PreparedPart::Products)?;
         if points.len() > BASES_MAX {
             return Err(LoadError::TooLarge);
         }
-        let place = |row: u32| domain.place_of_row(row as usize);
-        rows.iter_mut().for_each(|row| *row = domain.leaf_of(place(*row)) as u32);
-        products.iter_mut().for_each(|row| *row = place(*row) as u32);
+        let index = |row: u32| domain.index_of_row(row as usize);
+        rows.iter_mut().for_each(|row| *row = domain.leaf_of(index(*row)) as u32);
+        products.iter_mut().for_each(|row| *row = index(*row) as u32);
         let query = Query { wires, bases: points.finish() };
         Ok((Self { constants, rows, products }, query))
     }
@@ -90,7 +91,7 @@ impl Prepared {
     ) -> Wiped<Integer> {
         // Each list is allocated when a larger one is gone.
         let products = self.products.par_iter().with_min_len(TASK_LEN);
-        let of_products = products.map(|place| match c[*place as usize] {
+        let of_products = products.map(|index| match c[*index as usize] {
             value if value.words() == [0; 4] => [0; 4],
             value => value.integer(),
         });

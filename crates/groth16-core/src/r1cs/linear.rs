@@ -98,11 +98,11 @@ impl<F: Element> Definitions<F> {
     pub(crate) fn values(&self, wires: usize, free: impl Fn(usize) -> F) -> Defined<F> {
         let count = self.rounds.iter().map(Vec::len).sum();
         let mut defined =
-            Defined { places: vec![u32::MAX; wires], values: Vec::with_capacity(count) };
+            Defined { indices: vec![u32::MAX; wires], values: Vec::with_capacity(count) };
         for (wire, terms) in self.rounds().rev().flatten() {
             let value = |wire: usize| defined.get(wire).unwrap_or_else(|| free(wire));
             let sum = terms.iter().map(|(wire, factor)| value(*wire as usize) * factor).sum();
-            defined.places[wire as usize] = defined.values.len() as u32;
+            defined.indices[wire as usize] = defined.values.len() as u32;
             defined.values.push(sum);
         }
         defined
@@ -112,13 +112,13 @@ impl<F: Element> Definitions<F> {
 /// Values for some of the wires.
 #[derive(Default)]
 pub(crate) struct Defined<F> {
-    places: Vec<u32>,
+    indices: Vec<u32>,
     values: Vec<F>,
 }
 
 impl<F: Copy> Defined<F> {
     pub(crate) fn get(&self, wire: usize) -> Option<F> {
-        self.values.get(*self.places.get(wire)? as usize).copied()
+        self.values.get(*self.indices.get(wire)? as usize).copied()
     }
 }
 
@@ -128,8 +128,8 @@ const fn span(row: &Range<u32>) -> Range<usize> {
 
 /// Turns terms whose sum is zero into the definition of one of their wires.
 fn solve<F: Field>(terms: &mut [(u32, F)], defined: u32) {
-    let place = terms.iter().position(|(wire, _)| *wire == defined);
-    terms.swap(0, place.unwrap_or_default());
+    let index = terms.iter().position(|(wire, _)| *wire == defined);
+    terms.swap(0, index.unwrap_or_default());
     let own = terms[0].1;
     // Most coefficients are 1 or −1, and so their own inverses. None is zero.
     let inverse = if own.square() == F::ONE { own } else { own.inverse().unwrap_or_default() };

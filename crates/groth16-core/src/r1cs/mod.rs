@@ -151,7 +151,8 @@ impl<F: Element> Constraints<F> {
                 );
             }
             let terms = |matrix: usize| self.matrices[matrix].row(row);
-            let (a, b) = (products.evaluate(terms(0)), products.evaluate(terms(1)));
+            let a = products.evaluate(terms(0));
+            let b = products.evaluate(terms(1));
             let is_checked = match checked {
                 CheckedRows::All => self.has_c,
                 CheckedRows::Linear => self.has_c && (terms(0).is_empty() || terms(1).is_empty()),
@@ -167,14 +168,15 @@ impl<F: Element> Constraints<F> {
         let lens = [true, true, wants_c].map(|is_wanted| usize::from(is_wanted) * domain.size());
         let mut rows = lens.map(|len| Wiped::large_blanks(V::ZERO, len));
         let mut chunks = rows.each_mut().map(|values| values.chunks_mut(TASK_LEN));
-        let task = |first| (first, chunks.each_mut().map(|it| it.next().unwrap_or_default()));
+        let task =
+            |first| (first, chunks.each_mut().map(|chunks| chunks.next().unwrap_or_default()));
         let tasks: Vec<_> = (0..domain.size()).step_by(TASK_LEN).map(task).collect();
         let failed = tasks.into_par_iter().filter_map(|(first, [a, b, c])| {
-            let failed = (0..a.len()).filter_map(|place| {
-                let row = domain.row_at(first + place);
+            let failed = (0..a.len()).filter_map(|index| {
+                let row = domain.row_at(first + index);
                 let (values, holds) = of_row(row);
-                (a[place], b[place]) = (V::from_prime(values[0]), V::from_prime(values[1]));
-                if let Some(c) = c.get_mut(place) {
+                (a[index], b[index]) = (V::from_prime(values[0]), V::from_prime(values[1]));
+                if let Some(c) = c.get_mut(index) {
                     *c = V::from_prime(values[2]);
                 }
                 (!holds).then_some(row)
@@ -198,7 +200,7 @@ impl<F: Element> Constraints<F> {
             Some(0) if matrix == 0 => V::ONE,
             Some(_) => V::ZERO,
         };
-        (0..domain.size()).map(|place| constant(domain.row_at(place))).collect()
+        (0..domain.size()).map(|index| constant(domain.row_at(index))).collect()
     }
 
     /// For each matrix, the sum of each wire's column times the weights of the rows.

@@ -42,7 +42,8 @@ impl<'a, V: Scalar> RowProducts<'a, V> {
 
     #[inline]
     pub(super) fn evaluate(&self, terms: &[Term]) -> V::Prime {
-        let (mut from_bits, mut of_others) = (V::Prime::ZERO, V::Prime::ZERO);
+        let mut from_bits = V::Prime::ZERO;
+        let mut of_others = V::Prime::ZERO;
         for term in terms {
             let value = integer_from_bytes(&self.witness[term.wire as usize]);
             let coefficient = &self.coefficients[term.coefficient as usize];

@@ -69,9 +69,14 @@ impl Source<'_> {
                 .terms(|row, matrix, wire, value| term(row as usize, matrix, wire, value))
                 .map_err(LoadError::Constraints)??,
             Self::Loaded(r1cs) => {
-                for (row, matrix) in (0..constraints).flat_map(|it| [0, 1, 2].map(|m| (it, m))) {
-                    for it in r1cs.matrices[matrix].row(row) {
-                        term(row, matrix, it.wire, &r1cs.coefficients[it.coefficient as usize])?;
+                for (row, matrix) in (0..constraints).flat_map(|row| [0, 1, 2].map(|m| (row, m))) {
+                    for entry in r1cs.matrices[matrix].row(row) {
+                        term(
+                            row,
+                            matrix,
+                            entry.wire,
+                            &r1cs.coefficients[entry.coefficient as usize],
+                        )?;
                     }
                 }
             }

@@ -40,7 +40,8 @@ pub fn check_curve(key: &ZkeyHeader, r1cs: &R1csHeader) -> Result<(), LoadError>
 /// Checks that the sizes of a key are those of the constraints.
 pub fn compare_sizes(key: &ZkeyHeader, r1cs: &R1csHeader) -> Result<(), LoadError> {
     // A single row fits a domain of one element, and snarkjs gives it two.
-    let (domain, usual) = (key.domain as usize, r1cs.domain());
+    let domain = key.domain as usize;
+    let usual = r1cs.domain();
     let fits = (r1cs.rows()..=usual).contains(&domain);
     let counts = [
         ("wires", key.wires as usize, r1cs.wires as usize),
@@ -154,7 +155,8 @@ fn check_matrices<F: Element>(
     marks: &mut [u8],
     watch: Watch<'_>,
 ) -> Result<usize, LoadError> {
-    let mut mark = |it: Entry<F>| marks[it.wire] |= u8::from(it.value != F::ZERO) << it.matrix;
+    let mut mark =
+        |entry: Entry<F>| marks[entry.wire] |= u8::from(entry.value != F::ZERO) << entry.matrix;
     let Some(source) = source else {
         coefficients::entries(file, watch, mark)?;
         return coefficients::count::<F>(file, watch);
@@ -166,7 +168,9 @@ fn check_matrices<F: Element>(
             difference.add(entry);
         }
     })?;
-    coefficients::entries::<F>(file, watch, |it| difference.add(Entry { value: -it.value, ..it }))?;
+    coefficients::entries::<F>(file, watch, |entry| {
+        difference.add(Entry { value: -entry.value, ..entry })
+    })?;
     if difference.sums != [F::ZERO; 3] {
         return Err(LoadError::OtherCoefficients);
     }
@@ -190,7 +194,7 @@ fn check_list<C: ArkBridge>(
         let finite = marks[first..].iter_mut().zip(points).filter(|(_, point)| !point.is_zero());
         finite.for_each(|(marks, _)| *marks |= mark);
         if let Some(factors) = &mut factors {
-            let outside = |place| refusal(part as u32, first + place, OUTSIDE_SUBGROUP);
+            let outside = |index| refusal(part as u32, first + index, OUTSIDE_SUBGROUP);
             total += checked_msm::<C>(points, factors).map_err(outside)?;
         }
         watch.advance(points.len())

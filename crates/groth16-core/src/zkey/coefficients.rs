@@ -14,7 +14,7 @@ use crate::r1cs::terms::Entry;
 /// The matrix, the row, the wire and the value.
 pub(crate) const ENTRY_BYTES: usize = 3 * 4 + 32;
 /// Entries that are read from the file at once.
-const PIECE: usize = 1 << 12;
+const CHUNK: usize = 1 << 12;
 
 /// An entry within the key's matrices.
 struct Stored<'a> {
@@ -48,12 +48,13 @@ fn read_entries(
     file: &mut Zkey<impl Read + Seek>,
     mut take: impl FnMut(Stored<'_>) -> Result<(), LoadError>,
 ) -> Result<(), LoadError> {
-    let (wires, domain) = (file.header().wires, file.header().domain);
+    let wires = file.header().wires;
+    let domain = file.header().domain;
     let mut section = file.part(Part::Coefficients)?;
     let mut left = section.u32()? as usize;
-    let mut buffer = vec![[0; ENTRY_BYTES]; PIECE.min(left)];
+    let mut buffer = vec![[0; ENTRY_BYTES]; CHUNK.min(left)];
     while left > 0 {
-        let chunk = &mut buffer[..PIECE.min(left)];
+        let chunk = &mut buffer[..CHUNK.min(left)];
         section.fill(chunk.as_flattened_mut())?;
         left -= chunk.len();
         for bytes in &*chunk {
@@ -102,7 +103,7 @@ fn inverse_radix<F: Element>() -> Result<F, LoadError> {
 /// Numbers the distinct values of a key.
 struct Distinct {
     values: Vec<[u8; 32]>,
-    places: HashMap<[u8; 32], u32>,
+    indices: HashMap<[u8; 32], u32>,
     /// The last place for each beginning of a value. Most entries repeat one of few values, and so
     /// need no hash.
     recent: Vec<u32>,
@@ -112,11 +113,11 @@ impl Distinct {
     const RECENT: usize = 1 << 12;
 
     #[inline]
-    fn place(&mut self, value: &[u8; 32]) -> u32 {
+    fn index(&mut self, value: &[u8; 32]) -> u32 {
         let slot = usize::from(u16::from_le_bytes([value[0], value[1]])) % Self::RECENT;
         let recent = &mut self.recent[slot];
         if self.values.get(*recent as usize) != Some(value) {
-            *recent = *self.places.entry(*value).or_insert_with(|| {
+            *recent = *self.indices.entry(*value).or_insert_with(|| {
                 self.values.push(*value);
                 self.values.len() as u32 - 1
             });
@@ -146,14 +147,14 @@ pub(crate) struct MatricesBuilder {
 impl MatricesBuilder {
     pub(crate) fn new(count: usize) -> Self {
         let recent = vec![0; Distinct::RECENT];
-        let distinct = Distinct { values: Vec::new(), places: HashMap::new(), recent };
+        let distinct = Distinct { values: Vec::new(), indices: HashMap::new(), recent };
         // A list that grows is copied to fresh memory. The system backs only what is used of these.
         Self { distinct, entries: [(); 2].map(|()| Vec::with_capacity(count)) }
     }
 
     #[inline]
     fn push(&mut self, Stored { matrix, row, wire, value }: Stored<'_>) {
-        self.entries[matrix].push((row, Term { wire, coefficient: self.distinct.place(value) }));
+        self.entries[matrix].push((row, Term { wire, coefficient: self.distinct.index(value) }));
     }
 
     pub(crate) fn extend(&mut self, bytes: &[u8], key: &ZkeyHeader) -> Result<(), LoadError> {
@@ -170,7 +171,8 @@ impl MatricesBuilder {
         let coefficients: Vec<F> = coefficients.collect::<Result<_, LoadError>>()?;
         // This takes one pass if the entries are sorted, as those of snarkjs are.
         entries.iter_mut().for_each(|entries| entries.sort_unstable_by_key(|(row, _)| *row));
-        let (wires, public_signals) = (key.wires, key.public_signals);
+        let wires = key.wires;
+        let public_signals = key.public_signals;
         let rows = remove_appended(&mut entries, &coefficients, public_signals)
             .ok_or_else(other_ending)?;
         let matrices = entries.map(|entries| matrix(&entries, rows));
@@ -199,7 +201,8 @@ fn remove_appended<F: Element>(
 fn matrix(mut entries: &[(u32, Term)], rows: u32) -> Matrix {
     let mut matrix = Matrix::with_capacity(rows as usize, entries.len());
     for row in 0..rows {
-        let (own, rest) = entries.split_at(entries.iter().take_while(|it| it.0 == row).count());
+        let (own, rest) =
+            entries.split_at(entries.iter().take_while(|entry| entry.0 == row).count());
         matrix.push(own.iter().map(|(_, term)| *term));
         entries = rest;
     }
@@ -225,10 +228,12 @@ pub fn count<F: Element>(
     file: &mut Zkey<impl Read + Seek>,
     watch: Watch<'_>,
 ) -> Result<usize, LoadError> {
-    let (public, mut rows) = (file.header().public_signals as usize + 1, 0);
+    let public = file.header().public_signals as usize + 1;
+    let mut rows = 0;
     entries::<F>(file, watch, |entry| rows = rows.max(entry.row + 1))?;
     let constraints = rows.checked_sub(public).ok_or_else(other_ending)?;
-    let (mut seen, mut fits) = (vec![false; public], true);
+    let mut seen = vec![false; public];
+    let mut fits = true;
     entries::<F>(file, watch, |Entry { matrix, row, wire, value }| {
         if let Some(signal) = row.checked_sub(constraints) {
             fits &= (matrix, wire, value) == (0, signal, F::ONE)

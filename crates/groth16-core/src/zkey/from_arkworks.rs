@@ -208,9 +208,9 @@ fn read_points<A: Point>(
         let mut bytes = vec![0; section.left().min((chunk_len() * size) as u64) as usize];
         section.fill(&mut bytes)?;
         let decode = |(task, bytes): (usize, &[u8])| -> Result<Vec<A>, LoadError> {
-            let decode_one = |(place, bytes)| {
+            let decode_one = |(index, bytes)| {
                 from_arkworks(curve, bytes).map_err(|defect| LoadError::Point {
-                    point: format!("number {place} of list {part:?}"),
+                    point: format!("number {index} of list {part:?}"),
                     defect,
                 })
             };

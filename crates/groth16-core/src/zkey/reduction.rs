@@ -32,14 +32,14 @@ pub(crate) fn has_circom_reduction<E: Engine>(
     let mut columns = [(); 2].map(|()| Wiped::blanks(<E::Fr as Scalar>::ZERO, size));
     entries::<E::ScalarField>(file, watch, |entry| {
         if entry.wire == wires[entry.matrix] {
-            columns[entry.matrix][domain.place_of_row(entry.row)] += E::Fr::from_prime(entry.value);
+            columns[entry.matrix][domain.index_of_row(entry.row)] += E::Fr::from_prime(entry.value);
         }
     })?;
     let scalars = domain.quotient_numerator_on_coset(columns);
     let mut quotient = E::G1Affine::zero().into_group();
     read_list::<E::Group1>(file, Part::H, PointChecks::AlreadyDone, |first, points| {
         let roots = first..first + points.len();
-        quotient += msm::<E::Group1>(points, roots.map(|root| scalars[domain.place_of(root)]));
+        quotient += msm::<E::Group1>(points, roots.map(|root| scalars[domain.index_of(root)]));
         watch.advance(points.len())
     })?;
     let u = point_of::<E::Group1>(file, Part::A, wires[0])?;
@@ -77,7 +77,7 @@ fn point_of<C: ArkBridge>(
 ) -> Result<C::Point, LoadError> {
     let mut found = C::Point::zero();
     read_list::<C>(file, part, PointChecks::AlreadyDone, |first, points| {
-        found = *wire.checked_sub(first).and_then(|place| points.get(place)).unwrap_or(&found);
+        found = *wire.checked_sub(first).and_then(|index| points.get(index)).unwrap_or(&found);
         Ok(())
     })?;
     Ok(found)

@@ -86,7 +86,7 @@ pub fn check_key<E: Engine>(key: &VerifyingKey<E>, test_keys: TestKeys) -> Resul
     let mut known = HashSet::new();
     let free = |point: &E::G1Affine| point.is_zero() || !known.insert(point.coordinates()[0]);
     match key.ic.iter().position(free) {
-        Some(place) => Err(LoadError::FreeSignal { place }),
+        Some(index) => Err(LoadError::FreeSignal { index }),
         None => Ok(()),
     }
 }
@@ -109,7 +109,8 @@ fn has_one_ratio<E: Engine>(key: &VerifyingKey<E>) -> bool {
 }
 
 fn check_standard_ratios<E: Engine>(key: &VerifyingKey<E>) -> Result<(), LoadError> {
-    let (one1, one2) = (E::G1Affine::generator(), E::G2Affine::generator());
+    let one1 = E::G1Affine::generator();
+    let one2 = E::G2Affine::generator();
     if !same_ratio::<E>([one1, key.beta1], [one2, key.beta2]) {
         return Err(LoadError::Inconsistent { what: "beta1 and beta2 differ" });
     }

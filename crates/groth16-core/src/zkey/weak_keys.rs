@@ -28,7 +28,8 @@ const PUBLIC_FACTORS_MAX: usize = 64;
 /// can then solve it for any public signals.
 pub fn check_points<E: Engine>(key: &VerifyingKey<E>) -> Result<(), LoadError> {
     let VerifyingKey { alpha1, beta1, beta2, gamma2, delta1, delta2, .. } = *key;
-    let (one1, one2) = (E::G1Affine::generator(), E::G2Affine::generator());
+    let one1 = E::G1Affine::generator();
+    let one2 = E::G2Affine::generator();
     let is_small_in_g1 = is_small_multiple::<E::Group1>;
     let is_small_in_g2 = is_small_multiple::<E::Group2>;
     // A key that came as `KeyPoints` has beta and delta only in G2.
@@ -103,20 +104,20 @@ pub fn history<C: ArkBridge>(
     if in_group::<C::Point>(last.after)? != secret {
         return Some(History::Foreign);
     }
-    for (place, factor) in factors.iter().enumerate().rev().take(PUBLIC_FACTORS_MAX) {
+    for (index, factor) in factors.iter().enumerate().rev().take(PUBLIC_FACTORS_MAX) {
         let after = in_group(factor.after)?;
         if is_small_multiple::<C>(C::Point::generator(), after) {
             return Some(History::Public);
         }
         let [base, product] = factor.ratio.map(in_group::<C::Point>);
-        let before = match place.checked_sub(1) {
+        let before = match index.checked_sub(1) {
             Some(before) => in_group(factors[before].after)?,
             None => C::Point::generator(),
         };
         if !factor.is_beacon
             && !is_small_multiple::<C>(base?, product?)
             && !is_small_multiple::<C>(before, after)
-            && !is_repeated(place)
+            && !is_repeated(index)
         {
             return Some(History::Secret);
         }
@@ -147,7 +148,9 @@ pub fn check_record<E: Engine>(
         .ok_or_else(damaged)?
     {
         History::Secret => Ok(()),
-        History::Public if factors.iter().all(|it| it.is_beacon) => Err(LoadError::OnlyBeacons),
+        History::Public if factors.iter().all(|factor| factor.is_beacon) => {
+            Err(LoadError::OnlyBeacons)
+        }
         History::Public => Err(LoadError::PublicDelta),
         History::Foreign => Err(LoadError::ForeignRecord),
     }
@@ -160,7 +163,7 @@ pub fn has_own_factor<C: ArkBridge>(
     is_repeated: impl Fn(&ContributionRecord) -> bool,
 ) -> bool {
     let factors: Vec<_> = records.iter().map(Factor::from_delta).collect();
-    let found = history::<C>(delta, &factors, || Some(true), |place| is_repeated(&records[place]));
+    let found = history::<C>(delta, &factors, || Some(true), |index| is_repeated(&records[index]));
     matches!(found, Some(History::Secret))
 }
 

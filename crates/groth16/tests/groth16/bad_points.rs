@@ -30,9 +30,13 @@ fn sound(curve: Curve) -> (Vec<u8>, Witness) {
 }
 
 fn fixed_points_on<E: Engine>() {
-    let (key, g1, g2) = (sound(E::CURVE).0, E::G1Affine::BYTES, E::G2Affine::BYTES);
-    let (in_g1, in_g2) = (damaged_keys::<E::G1Affine>, damaged_keys::<E::G2Affine>);
-    let (alpha, ic) = (section(&key, 2).end - 3 * (g1 + g2), section(&key, Part::Ic as u32).start);
+    let key = sound(E::CURVE).0;
+    let g1 = E::G1Affine::BYTES;
+    let g2 = E::G2Affine::BYTES;
+    let in_g1 = damaged_keys::<E::G1Affine>;
+    let in_g2 = damaged_keys::<E::G2Affine>;
+    let alpha = section(&key, 2).end - 3 * (g1 + g2);
+    let ic = section(&key, Part::Ic as u32).start;
     for (name, keys) in [
         ("alpha1", in_g1(&key, alpha)),
         ("beta1", in_g1(&key, alpha + g1)),
@@ -57,14 +61,16 @@ fn a_bad_point_in_the_verifying_key_is_always_refused() {
 }
 
 fn lists_on<E: Engine>() {
-    let ((key, witness), (progress, stop)) = (sound(E::CURVE), Default::default());
+    let (key, witness) = sound(E::CURVE);
+    let (progress, stop) = Default::default();
     let mut prepared = Vec::new();
     let points = prepare(None, &mut open(&key), TestKeys::Refuse, &progress, &stop).unwrap();
     points.write(&mut open(&key), Cursor::new(&mut prepared)).unwrap();
-    let ordinary = [Part::A, Part::B1, Part::B2, Part::L, Part::H].map(|it| (&key, it as u32));
+    let ordinary = [Part::A, Part::B1, Part::B2, Part::L, Part::H].map(|part| (&key, part as u32));
     let added = [PreparedPart::Wires, PreparedPart::Rows, PreparedPart::Products];
-    for (key, list) in ordinary.into_iter().chain(added.map(|it| (&prepared, it as u32))) {
-        let (start, case) = (section(key, list).start, format!("{}, section {list}", E::CURVE));
+    for (key, list) in ordinary.into_iter().chain(added.map(|part| (&prepared, part as u32))) {
+        let start = section(key, list).start;
+        let case = format!("{}, section {list}", E::CURVE);
         let keys = if list == Part::B2 as u32 {
             damaged_keys::<E::G2Affine>(key, start)
         } else {
@@ -79,7 +85,8 @@ fn lists_on<E: Engine>() {
             let made = prover.prove(&witness, &mut rng(), &stop);
             // No proof uses this list.
             if list == Part::B1 as u32 {
-                let (key, proof) = (prover.verifier().points(), made.unwrap().points());
+                let key = prover.verifier().points();
+                let proof = made.unwrap().points();
                 assert!(holds_elsewhere(key, &proof, &witness.values()[1..2]), "{case}");
             } else {
                 assert_eq!(made, Err(ProveError::InvalidKey), "{case}");
@@ -97,9 +104,10 @@ fn a_bad_point_in_a_list_gives_no_invalid_proof() {
 #[test]
 fn a_proof_of_another_program_is_blinded_again_and_verified() {
     for (key, witness) in Curve::ALL.map(sound) {
-        let (prover, values) = (load(&key, PointChecks::AlreadyDone).unwrap(), witness.values());
-        let (key, proof) =
-            (prover.verifier(), prover.prove(&witness, &mut rng(), &Stop::new()).unwrap());
+        let prover = load(&key, PointChecks::AlreadyDone).unwrap();
+        let values = witness.values();
+        let key = prover.verifier();
+        let proof = prover.prove(&witness, &mut rng(), &Stop::new()).unwrap();
         let new = key.rerandomized(&proof, &values[1..2], &mut rng()).unwrap();
         assert!(new != proof && holds_elsewhere(key.points(), &new.points(), &values[1..2]));
         assert_eq!(key.rerandomized(&proof, &values[2..3], &mut rng()), None);

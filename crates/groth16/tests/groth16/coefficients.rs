@@ -43,7 +43,7 @@ fn case_witness() -> Witness {
 }
 
 fn numbers(curve: Curve, values: impl IntoIterator<Item = u8>) -> Witness {
-    let value = |value| std::array::from_fn(|place| if place == 0 { value } else { 0 });
+    let value = |value| std::array::from_fn(|index| if index == 0 { value } else { 0 });
     Witness::new(curve, values.into_iter().map(value).collect()).unwrap()
 }
 
@@ -65,7 +65,8 @@ fn the_keys_of_all_cases_work_alone() {
     for folder in fs::read_dir(fixtures().join("../cases")).unwrap() {
         let name = folder.unwrap().file_name().into_string().unwrap();
         let Some(key) = case(&name, "circuit.zkey") else { continue };
-        let (alone, r1cs) = (load(None, &key).unwrap(), case_r1cs(&name));
+        let alone = load(None, &key).unwrap();
+        let r1cs = case_r1cs(&name);
         let wires = open(&key).header().wires;
         // Several cases share the circuit of the one witness.
         let witness = match name.as_str() {
@@ -91,7 +92,8 @@ fn the_keys_of_all_cases_work_alone() {
 
 #[test]
 fn a_circuit_without_constraints_proves_on_a_domain_of_two() {
-    let (r1cs, key) = (case_r1cs("nothing-left").unwrap(), case("nothing-left", "circuit.zkey"));
+    let r1cs = case_r1cs("nothing-left").unwrap();
+    let key = case("nothing-left", "circuit.zkey");
     let witness = numbers(Curve::Bn254, [1]);
     assert_same_proof(&r1cs, &key.unwrap(), &witness);
     assert_same_proof(&r1cs, &own_key(&r1cs), &witness);
@@ -113,7 +115,8 @@ fn a_wrong_witness_or_a_stale_key_gives_no_proof() {
 
 /// The same file with its sections in the reverse order.
 fn reversed(file: &[u8]) -> Vec<u8> {
-    let (mut sections, mut rest) = (Vec::new(), &file[12..]);
+    let mut sections = Vec::new();
+    let mut rest = &file[12..];
     while !rest.is_empty() {
         let length = u64::from_le_bytes(rest[4..12].try_into().unwrap());
         sections.insert(0, rest.split_off(..12 + length as usize).unwrap());
@@ -168,8 +171,8 @@ fn damaged_coefficients_and_points_are_refused_without_the_constraints() {
 fn keys_of_other_proof_systems_are_refused_by_name() {
     for (protocol, name) in [(2, "is a PLONK key"), (10, "is a FFLONK key"), (3, "is no key")] {
         let mut key = case("no-sym", "circuit.zkey").unwrap();
-        let place = section(&key, 1).start;
-        key[place] = protocol;
+        let index = section(&key, 1).start;
+        key[index] = protocol;
         assert!(Zkey::open(Cursor::new(key)).err().unwrap().to_string().starts_with(name));
     }
 }
@@ -182,7 +185,8 @@ fn a_circuit_with_4096_public_signals_proves() {
         matrices.iter_mut().for_each(|matrix| matrix.push([Term { wire: 1, coefficient: 0 }]));
         let small = small_circuit(curve, 0).0;
         let r1cs = R1cs { wires: 4097, public_outputs: 4096, private_inputs: 0, matrices, ..small };
-        let (key, witness) = (own_key(&r1cs), numbers(curve, [1; 4097]));
+        let key = own_key(&r1cs);
+        let witness = numbers(curve, [1; 4097]);
         let prover = Prover::open(None, open(&key), PointChecks::AlreadyDone, TestKeys::Refuse);
         let prover = prover.unwrap();
         let proof = prove(&prover, &witness).unwrap();

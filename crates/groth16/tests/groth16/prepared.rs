@@ -22,7 +22,8 @@ use zkpnet_test_keys::{key, mixed_circuit, open, own_key, r1cs, rng, small_circu
 const FOLDS: [[bool; 2]; 4] = [[false, false], [true, false], [false, true], [true, true]];
 
 fn prepared_by(job: &Job<'_>, key: &[u8]) -> Vec<u8> {
-    let (mut file, progress) = (Cursor::new(Vec::new()), KeygenProgress::default());
+    let mut file = Cursor::new(Vec::new());
+    let progress = KeygenProgress::default();
     let watch = Watch { progress: &progress, stop: &Stop::new() };
     let points = job.run(&mut open(key).as_any_file(), watch).unwrap();
     points.write(&mut open(key), &mut file).unwrap();
@@ -58,13 +59,13 @@ fn with_equal_randomness_every_preparation_gives_the_ordinary_proof() {
             let key = own_key(&r1cs);
             let ordinary = proof(&unchecked(Some(&r1cs), &key), &witness).unwrap();
             for (constants, given) in
-                FOLDS.into_iter().flat_map(|it| [(it, Some(&r1cs)), (it, None)])
+                FOLDS.into_iter().flat_map(|fold| [(fold, Some(&r1cs)), (fold, None)])
             {
                 let case = format!("{curve}, {}, {constants:?}, {}", r1cs.wires, given.is_some());
                 let key = prepared(given, &key, Some(constants));
                 let provers = [checked(given, &key), checked(Some(&r1cs), &key)];
                 for prover in provers
-                    .map(|it| it.map_err(|error| format!("{case}: {error}")).unwrap())
+                    .map(|loaded| loaded.map_err(|error| format!("{case}: {error}")).unwrap())
                     .iter()
                     .chain([&unchecked(None, &key)])
                 {
@@ -80,8 +81,10 @@ fn with_equal_randomness_every_preparation_gives_the_ordinary_proof() {
 #[ignore = "is slow"]
 fn prepared_keys_of_snarkjs_give_the_ordinary_proof_and_none_for_a_wrong_witness() {
     for curve in Curve::ALL {
-        let (r1cs, key) = (r1cs(curve), key(curve));
-        let (good, bad) = (witness(curve, "circuit.wtns"), witness(curve, "bad.wtns"));
+        let r1cs = r1cs(curve);
+        let key = key(curve);
+        let good = witness(curve, "circuit.wtns");
+        let bad = witness(curve, "bad.wtns");
         let ordinary = unchecked(Some(&r1cs), &key);
         assert!(!ordinary.is_prepared());
         let unsatisfied = ProveError::Unsatisfied { constraint: 406 };
@@ -145,9 +148,11 @@ fn every_changed_or_missing_point_is_refused() {
             given.is_some() && **value == [0; 32] && key[*at..at + 64] == [0; 64]
         };
         let unused: Vec<usize> = wires.filter(is_zero).map(|(at, _)| at).collect();
-        let places = sections.flat_map(|number| section(&key, number).step_by(64));
-        for at in places.filter(|at| !unused.contains(at)) {
-            for point in [&other[..], &[0; 64]].into_iter().filter(|it| **it != key[at..at + 64]) {
+        let indices = sections.flat_map(|number| section(&key, number).step_by(64));
+        for at in indices.filter(|at| !unused.contains(at)) {
+            for point in
+                [&other[..], &[0; 64]].into_iter().filter(|point| **point != key[at..at + 64])
+            {
                 let mut key = key.clone();
                 key[at..at + 64].copy_from_slice(point);
                 let error = checked(given, &key).err();
@@ -165,7 +170,7 @@ fn a_prepared_point_outside_of_the_subgroup_is_named() {
     let mut key = prepared(None, &own_key(&r1cs), None);
     let on_curve = (1u64..).filter_map(|x| ark_bls12_381::G1Affine::with_x(x.into(), true));
     let mut outside = Vec::new();
-    write_zkey(&on_curve.take(9).find(|it| !it.is_in_subgroup()).unwrap(), &mut outside);
+    write_zkey(&on_curve.take(9).find(|point| !point.is_in_subgroup()).unwrap(), &mut outside);
     let at = section(&key, PreparedPart::Rows as u32).start + 2 * 96;
     key[at..at + 96].copy_from_slice(&outside);
     assert_eq!(
@@ -203,8 +208,10 @@ fn the_check_of_files_counts_and_compares_the_prepared_points() {
     let mut file = Cursor::new(Vec::new());
     r1cs.write(&mut file).unwrap();
     let check = |key: &[u8]| {
-        let (progress, stop) = (KeygenProgress::default(), Stop::new());
-        let (mut file, mut key) = (R1csFile::open(file.clone()).unwrap(), open(key));
+        let progress = KeygenProgress::default();
+        let stop = Stop::new();
+        let mut file = R1csFile::open(file.clone()).unwrap();
+        let mut key = open(key);
         KeyCheck::new(Some(&mut file), &mut key, &progress, &stop)?.key(TestKeys::Refuse)?;
         Ok(progress.status().phase)
     };
@@ -248,7 +255,7 @@ fn with_linear_constraints() -> (R1cs, Witness) {
         matrices.iter_mut().zip(row).for_each(|(matrix, terms)| matrix.push(terms));
     }
     let r1cs = R1cs { wires: 8, public_inputs: 1, matrices, ..mixed_circuit(Curve::Bn254, 0).0 };
-    let value = |value: u8| std::array::from_fn(|place| if place == 0 { value } else { 0 });
+    let value = |value: u8| std::array::from_fn(|index| if index == 0 { value } else { 0 });
     (r1cs, Witness::new(Curve::Bn254, [1, 2, 4, 6, 0, 0, 36, 40].map(value).to_vec()).unwrap())
 }
 
@@ -324,7 +331,8 @@ fn a_deferred_check_gives_the_same_proof_and_names_the_same_constraint() {
 #[test]
 fn preparing_refuses_what_proving_refuses_and_can_be_cancelled() {
     let (r1cs, _) = mixed_circuit(Curve::Bn254, 17);
-    let (key, stop) = (own_key(&r1cs), Stop::new());
+    let key = own_key(&r1cs);
+    let stop = Stop::new();
     let run = |r1cs: &R1cs| {
         prepare(Some(r1cs), &mut open(&key), TestKeys::Refuse, &KeygenProgress::default(), &stop)
     };

@@ -127,7 +127,8 @@ fn holds_for_substrate(key: &KeyPoints, proof: &ProofPoints, signals: &[[u8; 32]
 fn proofs_with_keys_of_snarkjs_hold_for_other_verifiers() {
     for curve in Curve::ALL {
         let prover = load(curve, &key(curve)).unwrap();
-        let (key, proof) = (snarkjs_key(curve), prove(&prover).points());
+        let key = snarkjs_key(curve);
+        let proof = prove(&prover).points();
         assert!(holds_elsewhere(&key, &proof, &signals(curve)), "{curve}");
         let mut changed = signals(curve);
         changed[1][0] ^= 1;
@@ -140,7 +141,8 @@ fn proofs_with_keys_of_snarkjs_hold_for_other_verifiers() {
 fn a_proof_of_snarkjs_holds_and_a_changed_one_does_not() {
     for curve in Curve::ALL {
         let verifier = Verifier::from_points(&snarkjs_key(curve)).unwrap();
-        let (proof, signals) = (Proof::from_points(&snarkjs_proof(curve)).unwrap(), signals(curve));
+        let proof = Proof::from_points(&snarkjs_proof(curve)).unwrap();
+        let signals = signals(curve);
         assert_eq!(verifier.verify(&proof, &signals), Ok(true), "{curve}");
         let mut others = signals.clone();
         others.swap(1, 2);
@@ -163,12 +165,13 @@ fn a_batch_gives_each_proof_the_verdict_of_a_single_check() {
     let prover = |curve| load(curve, &key(curve)).unwrap();
     let provers = Curve::ALL.map(prover);
     let proofs = provers.each_ref().map(prove);
-    for (place, prover) in provers.iter().enumerate() {
+    for (index, prover) in provers.iter().enumerate() {
         let good = signals(prover.curve());
         let mut bad = good.clone();
         bad[0][3] ^= 1;
         let too_large = vec![[0xff; 32]; 3];
-        let (own, foreign) = (&proofs[place], &proofs[1 - place]);
+        let own = &proofs[index];
+        let foreign = &proofs[1 - index];
         let claims: [Claim<'_>; 7] = [
             (own, &good),
             (own, &bad),
@@ -193,7 +196,8 @@ fn a_batch_gives_each_proof_the_verdict_of_a_single_check() {
 #[test]
 fn a_witness_that_breaks_a_constraint_is_refused_with_its_number() {
     for curve in Curve::ALL {
-        let (r1cs, bad) = (r1cs(curve), witness(curve, "bad.wtns"));
+        let r1cs = r1cs(curve);
+        let bad = witness(curve, "bad.wtns");
         let refused = Err(ProveError::Unsatisfied { constraint: 406 });
         assert_eq!(check_witness(&r1cs, &bad), refused);
         assert_eq!(check_witness(&r1cs, &witness(curve, "circuit.wtns")), Ok(()));
@@ -232,7 +236,8 @@ fn a_cancelled_proof_or_key_ends_early() {
         let prover = load(curve, &key(curve)).unwrap();
         let proof = prover.prove(&witness(curve, "circuit.wtns"), &mut rng(), &stop);
         assert_eq!(proof, Err(ProveError::Stopped));
-        let (file, progress) = (Cursor::new(Vec::new()), KeygenProgress::default());
+        let file = Cursor::new(Vec::new());
+        let progress = KeygenProgress::default();
         let key = generate(&r1cs(curve), file, &mut rng(), &progress, &stop);
         assert!(matches!(key, Err(GenerateError::Stopped)));
     }
@@ -255,7 +260,8 @@ fn the_header_of_a_key_tells_enough_memory_for_its_proofs() {
 fn generated_keys_pass_all_checks_and_prove() {
     for curve in Curve::ALL {
         let prover = load(curve, &own_key(&r1cs(curve))).unwrap();
-        let (verifier, proof) = (prover.verifier(), prove(&prover));
+        let verifier = prover.verifier();
+        let proof = prove(&prover);
         assert!(holds_elsewhere(verifier.points(), &proof.points(), &signals(curve)), "{curve}");
         // A proof under another key does not hold.
         let snarkjs = Verifier::from_points(&snarkjs_key(curve)).unwrap();
@@ -320,20 +326,22 @@ fn keys_whose_parts_do_not_belong_together_are_refused() {
             change(&mut key);
             error(curve, &key)
         };
-        let (g1, g2) = (curve.g1_bytes(), curve.g2_bytes());
+        let g1 = curve.g1_bytes();
+        let g2 = curve.g2_bytes();
         // Copies a point over the next finite one of the same list.
         let repeat = |part: Part, bytes: usize| {
             changed(&|key| {
                 let section = section(key, part as u32);
                 let mut finite =
                     section.step_by(bytes).filter(|at| key[*at..at + bytes].iter().any(|b| *b > 0));
-                let (from, to) = (finite.next().unwrap(), finite.next().unwrap());
+                let from = finite.next().unwrap();
+                let to = finite.next().unwrap();
                 key.copy_within(from..from + bytes, to);
             })
         };
-        let remove = |part: Part, place: usize, bytes: usize| {
+        let remove = |part: Part, index: usize, bytes: usize| {
             changed(&|key| {
-                let start = section(key, part as u32).start + place * bytes;
+                let start = section(key, part as u32).start + index * bytes;
                 key[start..start + bytes].fill(0);
             })
         };
@@ -367,7 +375,8 @@ fn keys_for_other_circuits_are_refused() {
             let file = Zkey::open(Cursor::new(key)).unwrap();
             Prover::load(r1cs, file, PointChecks::Full).err().unwrap().to_string()
         };
-        let (r1cs, key) = (r1cs(curve), key(curve));
+        let r1cs = r1cs(curve);
+        let key = key(curve);
         assert!(refused(&small_circuit(curve, 0).0, &key).contains("wires, and the circuit has 5"));
         let mut other = r1cs.clone();
         other.coefficients.swap(0, 1);

@@ -57,7 +57,8 @@ pub fn prove(prover: &Prover) -> Proof {
 
 /// A key from our own setup.
 pub fn own_key(r1cs: &R1cs) -> Vec<u8> {
-    let (mut file, progress) = (Cursor::new(Vec::new()), KeygenProgress::default());
+    let mut file = Cursor::new(Vec::new());
+    let progress = KeygenProgress::default();
     generate(r1cs, &mut file, &mut rng(), &progress, &Stop::new()).unwrap();
     let status = progress.status();
     assert_eq!((status.phase, status.done), (KeygenPhase::Finished, status.total));

@@ -2,14 +2,14 @@
 
 use super::CurveParser;
 use super::contributor::{SecretArgs, Work};
-use super::exchange::{Scratch, check_place, write_with_scratch};
+use super::exchange::{Scratch, check_destination, write_with_scratch};
 use super::input_check::{CheckArgs, InputCheck, unverified};
 use super::known_keys::{self, Content};
 use crate::console::Console;
 use crate::files::{open, open_powers, open_unambiguous_constraints, write_step};
 use crate::instructions;
-use crate::output_file::check_place_for_key;
-use crate::place::{Input, Target};
+use crate::location::{Input, Target};
+use crate::output_file::check_destination_for_key;
 use crate::test_keys::admit;
 use anyhow::Context as _;
 use std::path::PathBuf;
@@ -97,7 +97,7 @@ impl ImportCommand {
 pub(crate) fn export(zkey: &Input, mut to: Target<'_>, console: &Console) -> anyhow::Result<()> {
     instructions::choose(console)?;
     let (mut key, old) = known_keys::open_key(zkey)?;
-    check_place(&to, Exchange::Parameters, Some(zkey))?;
+    check_destination(&to, Exchange::Parameters, Some(zkey))?;
     let new = write_with_scratch("exporting", &mut to, console, |step, file, scratch| {
         step.export_parameters(key.as_any_file(), file, scratch)?;
         Ok(Content::of(file)?)
@@ -123,7 +123,7 @@ pub(crate) fn contribute(
         let content = Content::of(&mut reader)?;
         Ok((reader, content))
     })?;
-    check_place(&to, Exchange::Parameters, None)?;
+    check_destination(&to, Exchange::Parameters, None)?;
     with_secret(Box::new(|participant| {
         let is_known = match &check.files {
             Some((r1cs, ptau)) => {
@@ -190,7 +190,7 @@ pub(crate) fn import(
     instructions::choose(console)?;
     let (mut key, old) = known_keys::open_key(old)?;
     let mut parameters = open("mpcparams", parameters, Ok)?;
-    check_place_for_key(&to)?;
+    check_destination_for_key(&to)?;
     let (count, content) = write_step("importing", &mut to, console, move |step, file| {
         let count = step.import_parameters(key.as_any_file(), &mut parameters, file, name)?;
         Ok((count, Content::of(file)?))

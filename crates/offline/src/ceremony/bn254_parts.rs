@@ -1,10 +1,10 @@
 //! What `groth16 setup` and `r1cs info` say about the parts of circomlib that are tied to BN254.
 
-use crate::Verdict;
+use crate::ExitStatus;
 use crate::code::Coded;
 use crate::console::Console;
 use crate::files::{open_constraints, unusable};
-use crate::place::Input;
+use crate::location::Input;
 use zkpnet_circom::{Bn254Parts, Curve, R1csFile};
 use zkpnet_prover::binding::Code;
 use zkpnet_prover::environment::{self, ALLOW_BN254_PARTS};
@@ -34,12 +34,12 @@ pub(super) fn admit(
 }
 
 /// Lists the parts on either curve. Any part fails the command, so that a build can stop.
-pub(super) fn list(file: &Input, console: &Console) -> anyhow::Result<Verdict> {
+pub(super) fn list(file: &Input, console: &Console) -> anyhow::Result<ExitStatus> {
     let parts = find(file, &mut open_constraints(file)?, console)?;
     let names = parts.names().unwrap_or_else(|| "none found".to_owned());
     console.say("INFO", &format!("Parts tied to BN254: {names}"));
     parts.iter().for_each(|part| console.say("INFO", &part.to_string()));
-    Ok(if parts.iter().next().is_some() { Verdict::No } else { Verdict::Done })
+    Ok(if parts.iter().next().is_some() { ExitStatus::No } else { ExitStatus::Done })
 }
 
 fn find(

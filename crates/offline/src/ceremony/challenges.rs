@@ -2,11 +2,11 @@
 
 use super::CurveParser;
 use super::contributor::{SecretArgs, Work};
-use super::exchange::{check_place, write_with_scratch};
+use super::exchange::{check_destination, write_with_scratch};
 use crate::console::Console;
 use crate::files::{open, open_powers, write_step};
-use crate::output_file::check_place_for_powers;
-use crate::place::{Input, Target};
+use crate::location::{Input, Target};
+use crate::output_file::check_destination_for_powers;
 use std::path::PathBuf;
 use zkpnet_circom::{Curve, Ptau};
 use zkpnet_groth16::circom::SetupError;
@@ -71,7 +71,7 @@ pub(crate) fn export(
     console: &Console,
 ) -> anyhow::Result<[u8; 64]> {
     let mut powers = open_powers(ptau)?;
-    check_place(&to, Exchange::Challenge, Some(ptau))?;
+    check_destination(&to, Exchange::Challenge, Some(ptau))?;
     let challenge = write_step("exporting", &mut to, console, |step, file| {
         step.export_challenge(powers.as_any_file(), file)
     })?;
@@ -89,7 +89,7 @@ pub(crate) fn respond(
     console: &Console,
 ) -> anyhow::Result<()> {
     let mut old = open("challenge", challenge, Ok)?;
-    check_place(&to, Exchange::Response, Some(challenge))?;
+    check_destination(&to, Exchange::Response, Some(challenge))?;
     with_secret(Box::new(|participant| {
         let (challenge, hash) =
             write_with_scratch("contributing", &mut to, console, |step, file, scratch| {
@@ -113,7 +113,7 @@ pub(crate) fn import(
 ) -> anyhow::Result<[u8; 64]> {
     let mut powers = open_powers(old)?;
     let mut response = open("response", response, Ok)?;
-    check_place_for_powers(&new)?;
+    check_destination_for_powers(&new)?;
     let made = write_with_scratch("importing", &mut new, console, move |step, file, scratch| {
         if has_points {
             return step.import_response(powers.as_any_file(), &mut response, file, name);

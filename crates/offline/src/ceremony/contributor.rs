@@ -2,7 +2,7 @@
 
 use super::{BeaconArgs, ContributeArgs, entropy};
 use crate::console::Console;
-use crate::place::Input;
+use crate::location::Input;
 use crate::printable;
 use anyhow::{anyhow, ensure};
 use zkpnet_circom::Beacon;

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use zeroize::Zeroizing;
 
 /// A script may leave a pipe open that it never writes to.
-const PIPE_PATIENCE: Duration = Duration::from_secs(2);
+const PIPE_WAIT_LIMIT: Duration = Duration::from_secs(2);
 /// A device of random bytes never ends.
 const BYTES_MAX: usize = 1 << 20;
 /// A read of this size bypasses the standard library's buffer, which nothing would wipe.
@@ -54,7 +54,7 @@ fn from_pipe() -> Entropy {
     };
     // The thread may stay blocked until the process ends.
     drop(std::thread::Builder::new().spawn(reader));
-    let deadline = Instant::now() + PIPE_PATIENCE;
+    let deadline = Instant::now() + PIPE_WAIT_LIMIT;
     let mut entropy = Zeroizing::new(Vec::with_capacity(BYTES_MAX + CHUNK_BYTES));
     while entropy.len() < BYTES_MAX
         && let Some(left) = deadline.checked_duration_since(Instant::now())

@@ -3,22 +3,22 @@
 use crate::console::Console;
 use crate::draft::{Draft, Readers};
 use crate::files::write_step;
-use crate::output_file::{check_place_for_large_file, check_places};
-use crate::place::{Input, Target};
+use crate::location::{Input, Target};
+use crate::output_file::{check_destination_for_large_file, check_destinations};
 use anyhow::Context as _;
 use std::fs::File;
 use std::io::{self, Cursor};
 use zkpnet_groth16::circom::steps::{Exchange, Output, Step, StepError};
 
 /// Fails unless the place is free, or has a file of this kind that is no input.
-pub(super) fn check_place(
+pub(super) fn check_destination(
     to: &Target<'_>,
     kind: Exchange,
     input: Option<&Input>,
 ) -> anyhow::Result<()> {
     let Some(path) = to.path() else { return Ok(()) };
-    check_places(&[path], "", input.and_then(Input::path).as_slice())?;
-    check_place_for_large_file(path, &kind.to_string(), || -> io::Result<bool> {
+    check_destinations(&[path], "", input.and_then(Input::path).as_slice())?;
+    check_destination_for_large_file(path, &kind.to_string(), || -> io::Result<bool> {
         let is_free = !path.exists() || path.metadata()?.len() == 0;
         Ok(is_free || kind.fits(&mut File::open(path)?)?)
     })

@@ -9,7 +9,7 @@ use super::round::{Hash, Latest, Listing, Round, list, list_some, require_partne
 use super::shared_powers::SharedPowers;
 use crate::console::Console;
 use crate::files::{open, open_key, open_powers};
-use crate::place::{Input, Target};
+use crate::location::{Input, Target};
 use crate::print::tell;
 use crate::{print_line, printable};
 use anyhow::{Context as _, ensure};
@@ -57,7 +57,7 @@ impl<'a> Folders<'a> {
         let files = list_some(circuits, "r1cs")?;
         let ptau = Input::from(ptau);
         let powers = Tip::of_powers(open_powers(&ptau)?.as_any_file())?.map(|tip| tip.hash);
-        make_place(new, &files, (circuits, "r1cs"))?;
+        make_space(new, &files, (circuits, "r1cs"))?;
         let terms = [allowed.test_keys == TestKeys::Allow, allowed.bn254_parts].map(u8::from);
         let keys = self.each(&files, |name, r1cs| {
             let r1cs = Input::from(r1cs);
@@ -99,7 +99,7 @@ impl<'a> Folders<'a> {
         // After an interruption, such a folder would have keys of two rounds.
         let is_same = FileId::at(new).is_ok_and(|new| FileId::at(old).is_ok_and(|old| old == new));
         ensure!(!is_same, "the new keys need another folder than {}", old.display());
-        make_place(new, &files, (old, "zkey"))?;
+        make_space(new, &files, (old, "zkey"))?;
         Ok(Handover { old: files, round, new })
     }
 
@@ -258,7 +258,7 @@ fn pairs(circuits: &Path, keys: &Path) -> anyhow::Result<(Listing, Listing)> {
 }
 
 /// Makes the folder for a key of each source. Another key in it would change the round's hash.
-fn make_place(folder: &Path, sources: &Listing, origin: (&Path, &str)) -> anyhow::Result<()> {
+fn make_space(folder: &Path, sources: &Listing, origin: (&Path, &str)) -> anyhow::Result<()> {
     let name = folder.display();
     let is_key = folder.extension().is_some_and(|extension| extension == "zkey");
     ensure!(!is_key, "several keys need a folder in place of {name}");

@@ -5,7 +5,7 @@ use super::known_keys::Content;
 use super::shared_powers::{SharedPowers, needs_test_keys};
 use crate::console::Console;
 use crate::files::{open_constraints, open_powers, open_unambiguous_constraints};
-use crate::place::Input;
+use crate::location::Input;
 use crate::test_keys::{TestKeyOption, admit};
 use anyhow::{Context as _, anyhow};
 use std::path::{Path, PathBuf};
@@ -147,10 +147,10 @@ fn beside(key: &Path, header: &ZkeyHeader) -> Vec<[Input; 2]> {
     let mut paths = Vec::from_iter(entries.map(|entry| key.with_file_name(entry.file_name())));
     paths.sort();
     let with = |extension: &'static str| {
-        let has_it = move |path: &&std::path::PathBuf| {
+        let is_present = move |path: &&std::path::PathBuf| {
             path.extension().is_some_and(|own| own == extension) && path.is_file()
         };
-        paths.iter().filter(has_it).map(Input::from)
+        paths.iter().filter(is_present).map(Input::from)
     };
     let has_alpha = |file: &Input| {
         open_powers(file).is_ok_and(|mut powers| {

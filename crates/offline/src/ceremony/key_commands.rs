@@ -6,16 +6,16 @@ use super::keys::{Allowed, Basis, Origin, contribute, info, setup, verify};
 use super::shared_powers::SharedPowers;
 use super::{BeaconKeyArgs, Circuit, ContributeKeyArgs, Files, InfoArgs, SetupArgs};
 use super::{VerifyKeyArgs, VerifyKeyCommand, bn254_parts};
-use crate::Verdict;
+use crate::ExitStatus;
 use crate::console::Console;
-use crate::place::{Input, Target};
+use crate::location::{Input, Target};
 use zkpnet_groth16::circom::TestKeys;
 
 impl InfoArgs {
-    pub(crate) fn run(&self, console: &Console) -> anyhow::Result<Verdict> {
+    pub(crate) fn run(&self, console: &Console) -> anyhow::Result<ExitStatus> {
         let r1cs = Input::from(&self.r1cs);
         info(&r1cs, console)?;
-        if self.bn254_parts { bn254_parts::list(&r1cs, console) } else { Ok(Verdict::Done) }
+        if self.bn254_parts { bn254_parts::list(&r1cs, console) } else { Ok(ExitStatus::Done) }
     }
 }
 

@@ -10,8 +10,8 @@ use crate::files::{
     open, open_constraints, open_key, open_powers, open_unambiguous_constraints, say_unchecked,
     write_step,
 };
-use crate::output_file::check_place_for_key;
-use crate::place::{Input, Target};
+use crate::location::{Input, Target};
+use crate::output_file::check_destination_for_key;
 use crate::test_keys::admit;
 use crate::{instructions, printable};
 use anyhow::{Context as _, ensure};
@@ -87,7 +87,7 @@ pub(crate) fn setup(
     instructions::choose(console)?;
     let mut r1cs = open_unambiguous_constraints(constraints)?;
     let mut powers = open_powers(ptau)?;
-    check_place_for_key(&new)?;
+    check_destination_for_key(&new)?;
     bn254_parts::admit(constraints, &mut r1cs, allowed.bn254_parts, console)?;
     let curve = r1cs.header().curve;
     let write = |choice| {
@@ -120,7 +120,7 @@ pub(crate) fn contribute(
 ) -> anyhow::Result<[u8; 64]> {
     instructions::choose(console)?;
     let (mut key, content) = known_keys::open_key(old)?;
-    check_place_for_key(&new)?;
+    check_destination_for_key(&new)?;
     let tip = Tip::of_key(key.as_any_file())?;
     // The check can take minutes.
     require_expected(old, tip.as_ref(), expected)?;
@@ -198,9 +198,9 @@ pub(crate) fn verify(
         content.remember(zkey.path().is_some());
     }
     console.say_hash("Circuit Hash", &setup.circuit_hash);
-    for (place, contribution) in setup.contributions.iter().enumerate().rev() {
+    for (location, contribution) in setup.contributions.iter().enumerate().rev() {
         let name = printable(contribution.name.as_deref().unwrap_or_default());
-        console.say_hash(&format!("contribution #{} {name}", place + 1), &contribution.hash);
+        console.say_hash(&format!("contribution #{} {name}", location + 1), &contribution.hash);
         say_beacon(contribution, console);
     }
     say_unchecked(zkey, &key.unknown_sections(), console);

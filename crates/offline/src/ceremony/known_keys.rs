@@ -5,7 +5,7 @@
 //! folder. If that cannot be used, a key is only checked again.
 
 use crate::files::open;
-use crate::place::Input;
+use crate::location::Input;
 use std::collections::VecDeque;
 use std::fs;
 use std::io::{self, Read, Seek};

@@ -262,7 +262,7 @@ impl TypedValueParser for CurveParser {
 
 /// snarkjs ignores case and punctuation in these names.
 pub(super) fn curve(name: &str) -> Result<Curve, &'static str> {
-    match name.to_lowercase().replace(|it: char| !it.is_alphanumeric(), "").as_str() {
+    match name.to_lowercase().replace(|character: char| !character.is_alphanumeric(), "").as_str() {
         "bn128" | "bn254" | "altbn128" => Ok(Curve::Bn254),
         "bls12381" => Ok(Curve::Bls12_381),
         _ => Err("the curves are bn128 (also bn254) and bls12-381"),

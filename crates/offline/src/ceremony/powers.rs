@@ -8,8 +8,8 @@ use super::{
 use crate::console::Console;
 use crate::contents::{self, Kind};
 use crate::files::{open_powers, say_unchecked, write_step};
-use crate::output_file::check_place_for_powers;
-use crate::place::{Input, Target};
+use crate::location::{Input, Target};
+use crate::output_file::check_destination_for_powers;
 use crate::test_keys::admit;
 use crate::{instructions, printable};
 use anyhow::Context as _;
@@ -64,7 +64,7 @@ pub(crate) fn new(
     mut to: Target<'_>,
     console: &Console,
 ) -> anyhow::Result<[u8; 64]> {
-    check_place_for_powers(&to)?;
+    check_destination_for_powers(&to)?;
     let challenge = write_step("writing the powers", &mut to, console, |step, file| {
         step.new_powers(curve, power, file)
     })?;
@@ -84,7 +84,7 @@ pub(crate) fn contribute(
     console: &Console,
 ) -> anyhow::Result<[u8; 64]> {
     let mut powers = open_powers(old)?;
-    check_place_for_powers(&new)?;
+    check_destination_for_powers(&new)?;
     build_on(old, Tip::of_powers(powers.as_any_file())?, expected, console)?;
     let was_prepared = powers.is_prepared();
     let response = write_step("contributing", &mut new, console, move |step, file| {
@@ -102,7 +102,7 @@ pub(crate) fn contribute(
 
 pub(crate) fn prepare(old: &Input, mut new: Target<'_>, console: &Console) -> anyhow::Result<()> {
     let mut powers = open_powers(old)?;
-    check_place_for_powers(&new)?;
+    check_destination_for_powers(&new)?;
     write_step("preparing the second phase", &mut new, console, move |step, file| {
         step.prepare_powers(powers.as_any_file(), file)
     })
@@ -119,7 +119,7 @@ pub(crate) fn truncate(ptau: &Input, prefix: &OsStr, console: &Console) -> anyho
         (power, PathBuf::from(path))
     };
     let outputs: Vec<_> = (1..powers.power()).map(path_for).collect();
-    outputs.iter().try_for_each(|(_, path)| check_place_for_powers(&Target::Path(path)))?;
+    outputs.iter().try_for_each(|(_, path)| check_destination_for_powers(&Target::Path(path)))?;
     outputs.iter().try_for_each(|(power, path)| {
         write_step("truncating", &mut Target::Path(path), console, |step, file| {
             step.truncate_powers(powers.as_any_file(), *power, file)
@@ -136,9 +136,9 @@ pub(crate) fn verify(ptau: &Input, test_keys: TestKeys, console: &Console) -> an
     };
     let responses = admit("this .ptau file", check, StepError::is_forgeable, test_keys, console);
     let responses = responses.with_context(|| format!("{ptau} was not verified"))?;
-    for (place, response) in responses.iter().enumerate().rev() {
+    for (location, response) in responses.iter().enumerate().rev() {
         let name = printable(response.contribution.name.as_deref().unwrap_or_default());
-        console.say("INFO", &format!("Contribution #{}: {name}", place + 1));
+        console.say("INFO", &format!("Contribution #{}: {name}", location + 1));
         console.say_hash("Next Challenge", &response.next_challenge);
         console.say_hash("Response Hash", &response.contribution.hash);
         say_beacon(&response.contribution, console);

@@ -4,7 +4,7 @@
 use super::public_hashes::{Hashes, ON_BLS12_381, ON_BN254, POWERS};
 use crate::console::Console;
 use crate::files::{open, unusable};
-use crate::place::Input;
+use crate::location::Input;
 use blake2::{Blake2b512, Digest};
 use std::io::{self, Read, Seek, SeekFrom};
 use std::path::Path;
@@ -13,7 +13,7 @@ use zkpnet_groth16::KeygenProgress;
 use zkpnet_prover::Stop;
 use zkpnet_prover::files::{LoadError, Reader};
 
-const PIECE_BYTES: usize = 1 << 20;
+const CHUNK_BYTES: usize = 1 << 20;
 
 struct PublicFile {
     name: String,
@@ -79,18 +79,18 @@ fn hash_of(
     stop: &Stop,
 ) -> io::Result<String> {
     let length = file.seek(SeekFrom::End(0))?;
-    let pieces = length.div_ceil(PIECE_BYTES as u64);
-    progress.expect(pieces as usize);
+    let chunks = length.div_ceil(CHUNK_BYTES as u64);
+    progress.expect(chunks as usize);
     file.rewind()?;
     let mut hash = Blake2b512::new();
-    let mut buffer = vec![0; PIECE_BYTES];
-    for first in (0..length).step_by(PIECE_BYTES) {
+    let mut buffer = vec![0; CHUNK_BYTES];
+    for first in (0..length).step_by(CHUNK_BYTES) {
         if stop.is_stopped() {
             return Err(io::Error::other("the check was stopped"));
         }
-        let piece = &mut buffer[..(length - first).min(PIECE_BYTES as u64) as usize];
-        file.read_exact(piece)?;
-        hash.update(piece);
+        let chunk = &mut buffer[..(length - first).min(CHUNK_BYTES as u64) as usize];
+        file.read_exact(chunk)?;
+        hash.update(chunk);
         progress.advance(1);
     }
     Ok(hex::encode(hash.finalize()))
@@ -119,7 +119,8 @@ mod tests {
 
     #[test]
     fn the_hash_covers_every_piece() {
-        let content = Vec::from_iter((0..2 * PIECE_BYTES + 5).map(|place| (place % 251) as u8));
+        let content =
+            Vec::from_iter((0..2 * CHUNK_BYTES + 5).map(|location| (location % 251) as u8));
         let file = &mut io::Cursor::new(&content);
         let hash = hash_of(file, &KeygenProgress::default(), &Stop::new()).unwrap();
         assert_eq!(hash, hex::encode(Blake2b512::digest(&content)));

@@ -1,7 +1,7 @@
 //! The `.ptau` against which one command checks one key or several.
 
 use crate::files::open_powers;
-use crate::place::Input;
+use crate::location::Input;
 use std::cell::RefCell;
 use std::rc::Rc;
 use zkpnet_circom::Ptau;

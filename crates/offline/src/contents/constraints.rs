@@ -3,10 +3,10 @@
 use super::PrintArgs;
 use super::json::Json;
 use super::numbers::decimal;
-use crate::Verdict;
+use crate::ExitStatus;
 use crate::console::try_to_say;
 use crate::files::open;
-use crate::place::Input;
+use crate::location::Input;
 use crate::typed_file::read_text;
 use anyhow::{Context as _, Result, ensure};
 use num_bigint::BigUint;
@@ -31,7 +31,8 @@ fn each_constraint(
     mut take: impl FnMut([Sum; 3]) -> Result<()>,
 ) -> Result<()> {
     let modulus = BigUint::from_bytes_le(file.header().curve.scalar_modulus());
-    let (mut sums, mut next) = (<[Sum; 3]>::default(), 0);
+    let mut sums = <[Sum; 3]>::default();
+    let mut next = 0;
     let mut end_before = |constraint: u32, sums: &mut [Sum; 3]| {
         let first = std::mem::replace(&mut next, constraint);
         (first..constraint).try_for_each(|_| take(std::mem::take(sums)))
@@ -60,7 +61,7 @@ pub(super) fn write(input: &Input, json: &mut Json<'_>) -> Result<()> {
     json.member("nConstraints").value(header.constraints)?;
     json.member("useCustomGates").value(has_gates)?;
     json.member("constraints")
-        .array(|json| each_constraint(&mut file, |it| json.list(it, write_sum)))?;
+        .array(|json| each_constraint(&mut file, |constraint| json.list(constraint, write_sum)))?;
     let mut labels = sections.section(LABELS)?;
     json.member("map").list(0..header.wires, |json, _| json.value(labels.u64()?))?;
     for (name, number, write_item) in [
@@ -97,11 +98,13 @@ fn write_use(json: &mut Json<'_>, section: &mut Section<'_, Reader>) -> Result<(
 
 fn write_sum(json: &mut Json<'_>, sum: Sum) -> Result<()> {
     json.object(|json| {
-        sum.iter().try_for_each(|(wire, it)| json.member(&wire.to_string()).value(it.to_string()))
+        sum.iter().try_for_each(|(wire, coefficient)| {
+            json.member(&wire.to_string()).value(coefficient.to_string())
+        })
     })
 }
 
-pub(crate) fn print(PrintArgs { r1cs, sym }: &PrintArgs) -> Result<Verdict> {
+pub(crate) fn print(PrintArgs { r1cs, sym }: &PrintArgs) -> Result<ExitStatus> {
     let mut file = open("r1cs", &r1cs.into(), R1csFile::open_to_show)?;
     let sym = sym.clone().unwrap_or_else(|| r1cs.with_extension("sym"));
     let names = names_of_wires(&sym, file.header().wires)?;
@@ -120,7 +123,7 @@ pub(crate) fn print(PrintArgs { r1cs, sym }: &PrintArgs) -> Result<Verdict> {
         Err(error) if error.downcast_ref().is_some_and(is_closed) => {}
         other => other.with_context(|| format!("cannot print {}", r1cs.display()))?,
     }
-    Ok(Verdict::Done)
+    Ok(ExitStatus::Done)
 }
 
 /// If several signals share a wire, their names are joined by `|`.

@@ -4,7 +4,7 @@ use super::json::Json;
 use super::numbers::{Montgomery, decimal};
 use super::points::Points;
 use crate::files::open_key;
-use crate::place::Input;
+use crate::location::Input;
 use anyhow::Result;
 use serde_json::Value;
 use zkpnet_circom::{Part, Zkey};
@@ -12,7 +12,8 @@ use zkpnet_prover::files::Reader;
 
 pub(super) fn write(input: &Input, json: &mut Json<'_>) -> Result<()> {
     let mut key = open_key(input)?;
-    let (header, curve) = (key.header(), key.header().curve);
+    let header = key.header();
+    let curve = key.header().curve;
     let points = Points::new(curve);
     json.member("protocol").value("groth16")?;
     json.member("n8q").value(curve.base_modulus().len())?;

@@ -14,7 +14,8 @@ pub(super) struct Montgomery {
 
 impl Montgomery {
     pub(super) fn new(modulus: &[u8], power: usize) -> Self {
-        let (bits, modulus) = (8 * modulus.len() * power, BigUint::from_bytes_le(modulus));
+        let bits = 8 * modulus.len() * power;
+        let modulus = BigUint::from_bytes_le(modulus);
         let half = (&modulus + 1_u8) / 2_u8;
         Self { inverse: half.modpow(&bits.into(), &modulus), modulus }
     }

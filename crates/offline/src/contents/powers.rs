@@ -5,7 +5,7 @@ use super::numbers::decimal;
 use super::points::Points;
 use crate::console::Console;
 use crate::files::open_powers;
-use crate::place::Input;
+use crate::location::Input;
 use anyhow::Result;
 use zkpnet_circom::{PowersContribution, PowersList};
 use zkpnet_groth16::circom::TestKeys;
@@ -20,7 +20,9 @@ pub(super) fn write(input: &Input, json: &mut Json<'_>, console: &Console) -> Re
     let responses = console.long_step("verifying the powers", |progress, stop| {
         Step::new(progress, stop).verify_powers(file.as_any_file(), TestKeys::Allow)
     })?;
-    let (curve, power, is_prepared) = (file.curve(), file.power(), file.is_prepared());
+    let curve = file.curve();
+    let power = file.power();
+    let is_prepared = file.is_prepared();
     let points = Points::new(curve);
     json.member("q").value(decimal(curve.base_modulus()))?;
     json.member("power").value(power)?;

@@ -31,7 +31,7 @@ pub fn cards() -> Result<&'static Arc<Cards>, WrongDevice> {
         let choice: Choice = text.parse().map_err(|_| WrongDevice(text.into_owned()))?;
         // A closed standard error must not cost a proof.
         let report = |event: &Event<'_>| {
-            if event.is_news() {
+            if event.is_notable() {
                 drop(writeln!(std::io::stderr(), "zkpnet: {event}"));
             }
         };

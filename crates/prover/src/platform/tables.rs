@@ -85,7 +85,7 @@ impl Tables {
 
     fn make(&self, prover: &Prover) {
         self.wait_until_idle();
-        let bytes_max = self.room_for(prover);
+        let bytes_max = self.free_bytes_for(prover);
         // Rust would end the process if the system refused the memory, as under `ulimit -v`.
         let bytes = prover.tables().planned_bytes(Coverage::Gaining, bytes_max);
         let is_granted = || Vec::<u8>::new().try_reserve_exact(2 * bytes as usize).is_ok();
@@ -105,7 +105,7 @@ impl Tables {
         self.make_way_for(|| 0);
     }
 
-    fn room_for(&self, prover: &Prover) -> u64 {
+    fn free_bytes_for(&self, prover: &Prover) -> u64 {
         let of_machine = zkpnet_system::memory().map_or(u64::MAX, |memory| memory.free_bytes);
         let state = self.state();
         // A proof with tables has more buckets.
@@ -141,8 +141,8 @@ impl State {
     /// Counts a proof. True if its key is now due for tables.
     fn count(&mut self, prover: &Arc<Prover>) -> bool {
         let is_own = |key: &Key| key.prover.as_ptr() == Arc::as_ptr(prover);
-        let Some(place) = self.keys.iter().position(is_own) else { return false };
-        let mut key = self.keys.remove(place);
+        let Some(index) = self.keys.iter().position(is_own) else { return false };
+        let mut key = self.keys.remove(index);
         key.proofs += 1;
         let is_due = key.proofs >= PROOFS_TO_EARN && !self.is_making && prover.tables_bytes() == 0;
         if is_due {

@@ -33,7 +33,8 @@ pub fn current_user() -> io::Result<String> {
 
 /// Whether this process is root, and the path is in a folder of another user.
 pub fn is_root_in_foreign_folder(path: &Path) -> bool {
-    let owner = path.ancestors().find_map(|it| it.metadata().ok()).map(|it| it.uid());
+    let owner =
+        path.ancestors().find_map(|folder| folder.metadata().ok()).map(|metadata| metadata.uid());
     rustix::process::geteuid().is_root() && owner != Some(0)
 }
 

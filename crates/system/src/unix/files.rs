@@ -35,7 +35,7 @@ pub fn open_folder(path: &Path) -> io::Result<File> {
 }
 
 /// Opens a file to sync it or to set its times.
-pub fn open_for_upkeep(path: &Path) -> io::Result<File> {
+pub fn open_for_maintenance(path: &Path) -> io::Result<File> {
     File::open(path)
 }
 
@@ -56,16 +56,17 @@ pub fn try_lock(file: &File) -> Result<(), TryLockError> {
 
 /// Whether the name alone shows that this is a device or an open descriptor.
 pub fn names_a_stream(path: &Path) -> bool {
-    ["/dev/stdout", "/dev/stderr", "/dev/fd", "/proc"].iter().any(|it| path.starts_with(it))
+    ["/dev/stdout", "/dev/stderr", "/dev/fd", "/proc"].iter().any(|prefix| path.starts_with(prefix))
 }
 
 /// The bytes that this process may still write to a folder's file system, and the size of that.
 pub fn free_and_total_bytes(folder: &Path) -> io::Result<(u64, u64)> {
     // On macOS, `statvfs` counts blocks in 32 bits.
     #[cfg(target_os = "macos")]
-    let (about, block) = rustix::fs::statfs(folder).map(|it| (it, u64::from(it.f_bsize)))?;
+    let (about, block) =
+        rustix::fs::statfs(folder).map(|stats| (stats, u64::from(stats.f_bsize)))?;
     #[cfg(not(target_os = "macos"))]
-    let (block, about) = rustix::fs::statvfs(folder).map(|it| (it.f_frsize, it))?;
+    let (block, about) = rustix::fs::statvfs(folder).map(|stats| (stats.f_frsize, stats))?;
     // `f_bavail` excludes the space that is reserved for the superuser.
     Ok((about.f_bavail.saturating_mul(block), about.f_blocks.saturating_mul(block)))
 }

@@ -1,6 +1,6 @@
 //! Who may use a file: security descriptors. The standard library cannot create a file with one.
 
-use super::files::open_for_upkeep;
+use super::files::open_for_maintenance;
 use super::{succeeded, wide};
 use crate::Access;
 use std::ffi::c_void;
@@ -45,7 +45,8 @@ impl Drop for Allocated {
 }
 
 pub fn create_private(path: &Path) -> io::Result<File> {
-    let (path, rights) = (wide(path)?, GENERIC_READ | GENERIC_WRITE);
+    let path = wide(path)?;
+    let rights = GENERIC_READ | GENERIC_WRITE;
     let sharing = FILE_SHARE_READ | FILE_SHARE_WRITE | FILE_SHARE_DELETE;
     let no_link = FILE_FLAG_OPEN_REPARSE_POINT;
     for_this_user("", |security| {
@@ -86,7 +87,9 @@ fn for_this_user<T>(
 }
 
 pub fn access(file: &File) -> io::Result<Access> {
-    let (mut owner, mut list, mut all) = (null_mut(), null_mut(), Allocated(null_mut()));
+    let mut owner = null_mut();
+    let mut list = null_mut();
+    let mut all = Allocated(null_mut());
     // SAFETY: the file is open, and each result has a place or is not asked for.
     let code = unsafe {
         GetSecurityInfo(
@@ -145,8 +148,11 @@ unsafe fn rights_of_others(list: *const ACL, owner: &str) -> io::Result<u32> {
 
 pub fn current_user() -> io::Result<String> {
     // A `TOKEN_USER` of 16 bytes is followed by its id of at most 68.
-    let (mut token, mut found, mut written) = (null_mut(), [0_u64; 16], 0);
-    let (size, found) = (size_of_val(&found) as u32, found.as_mut_ptr());
+    let mut token = null_mut();
+    let mut found = [0_u64; 16];
+    let mut written = 0;
+    let size = size_of_val(&found) as u32;
+    let found = found.as_mut_ptr();
     // SAFETY: the handle is new. `found` has this size, and is aligned for what is written to it.
     unsafe {
         succeeded(OpenProcessToken(GetCurrentProcess(), TOKEN_QUERY, &mut token))?;
@@ -172,5 +178,5 @@ pub fn is_root_in_foreign_folder(_: &Path) -> bool {
 }
 
 pub fn is_denied(path: &Path) -> bool {
-    open_for_upkeep(path).is_err_and(|error| error.kind() == io::ErrorKind::PermissionDenied)
+    open_for_maintenance(path).is_err_and(|error| error.kind() == io::ErrorKind::PermissionDenied)
 }

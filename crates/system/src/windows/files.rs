@@ -38,13 +38,13 @@ pub fn open_folder(path: &Path) -> io::Result<File> {
 }
 
 /// Windows needs the right to write for both.
-pub fn open_for_upkeep(path: &Path) -> io::Result<File> {
+pub fn open_for_maintenance(path: &Path) -> io::Result<File> {
     File::options().read(true).write(true).custom_flags(FOLDERS_TOO).open(path)
 }
 
 pub fn sync_folder(path: &Path) -> io::Result<()> {
     // NTFS flushes a folder, but a network share does not.
-    sync_output(&open_for_upkeep(path)?)
+    sync_output(&open_for_maintenance(path)?)
 }
 
 pub fn sync_output(file: &File) -> io::Result<()> {
@@ -82,14 +82,16 @@ pub fn names_a_stream(path: &Path) -> bool {
     std::path::absolute(path).is_ok_and(|path| match path.components().next() {
         // `\\.\C:\` begins the path of a usual file.
         Some(Component::Prefix(prefix)) => {
-            matches!(prefix.kind(), Prefix::DeviceNS(it) if !it.as_encoded_bytes().ends_with(b":"))
+            matches!(prefix.kind(), Prefix::DeviceNS(device) if !device.as_encoded_bytes().ends_with(b":"))
         }
         _ => false,
     })
 }
 
 pub fn free_and_total_bytes(folder: &Path) -> io::Result<(u64, u64)> {
-    let (folder, mut free, mut total) = (wide(folder)?, 0, 0);
+    let folder = wide(folder)?;
+    let mut free = 0;
+    let mut total = 0;
     // SAFETY: the path ends with a zero, and each result has a place.
     succeeded(unsafe { GetDiskFreeSpaceExW(folder.as_ptr(), &mut free, &mut total, &mut 0) })?;
     Ok((free, total))

@@ -45,7 +45,8 @@ pub fn cpu_times() -> [Duration; 2] {
         GetThreadTimes(GetCurrentThread(), a, b, c, d);
         GetProcessTimes(GetCurrentProcess(), e, f, g, h);
     }
-    let ticks = |it: FILETIME| u64::from(it.dwHighDateTime) << 32 | u64::from(it.dwLowDateTime);
+    let ticks =
+        |time: FILETIME| u64::from(time.dwHighDateTime) << 32 | u64::from(time.dwLowDateTime);
     times.map(|[_, _, kernel, user]| Duration::from_nanos(100 * (ticks(kernel) + ticks(user))))
 }
 

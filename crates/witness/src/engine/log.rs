@@ -20,7 +20,7 @@ impl Log {
         Self { lines, line: Zeroizing::new(String::with_capacity(LINE_MAX)), left: TOTAL_MAX }
     }
 
-    pub(super) const fn has_room(&self) -> bool {
+    pub(super) const fn has_capacity(&self) -> bool {
         self.left > 0
     }
 
@@ -61,7 +61,7 @@ impl Log {
 
     fn end_line(&mut self) {
         self.left = self.left.saturating_sub(self.line.len() + 1);
-        let line = if self.has_room() { self.line.as_str() } else { CUT };
+        let line = if self.has_capacity() { self.line.as_str() } else { CUT };
         (self.lines)(Zeroizing::new(line.to_owned()));
         self.line.clear();
     }

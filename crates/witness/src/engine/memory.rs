@@ -20,17 +20,21 @@ impl ImportedMemory {
         const MEMORIES: u8 = SectionId::Memory as u8;
         let sections = sections(wasm)?;
         // A missing section is like one with no entries.
-        let content = |id| sections.iter().find(|it| it.0 == id).map_or(&[0][..], |it| it.1);
+        let content = |id| {
+            sections.iter().find(|section| section.0 == id).map_or(&[0][..], |section| section.1)
+        };
         let mut reader = BinaryReader::new(content(MEMORIES), 0);
         reader.read_var_u32().ok().filter(|count| *count == 1)?;
         let mut import = Vec::new();
         ["runtime", "memory"].iter().for_each(|name| name.encode(&mut import));
         import.push(ExportKind::Memory as u8);
         import.extend(&content(MEMORIES)[reader.current_position()..]);
-        let memory = reader.read::<MemoryType>().ok().filter(|it| !it.memory64 && !it.shared)?;
+        let memory =
+            reader.read::<MemoryType>().ok().filter(|memory| !memory.memory64 && !memory.shared)?;
 
         let imports = extended(content(IMPORTS), 1, &import)?;
-        let others = sections.iter().copied().filter(|it| it.0 > IMPORTS && it.0 != MEMORIES);
+        let others =
+            sections.iter().copied().filter(|section| section.0 > IMPORTS && section.0 != MEMORIES);
         let mut module = Module::new();
         for (id, data) in [(TYPES, content(TYPES)), (IMPORTS, &imports)].into_iter().chain(others) {
             module.section(&RawSection { id, data });
@@ -45,7 +49,8 @@ fn sections(wasm: &[u8]) -> Option<Vec<(u8, &[u8])>> {
     let mut reader = BinaryReader::new(wasm.get(Module::HEADER.len()..)?, 0);
     let mut sections = Vec::new();
     while !reader.eof() {
-        let (id, len) = (reader.read_u8().ok()?, reader.read_var_u32().ok()?);
+        let id = reader.read_u8().ok()?;
+        let len = reader.read_var_u32().ok()?;
         let content = reader.read_bytes(len as usize).ok()?;
         sections.extend((id != SectionId::Custom as u8).then_some((id, content)));
     }

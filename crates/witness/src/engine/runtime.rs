@@ -22,7 +22,7 @@ pub struct Runtime {
     /// Up to circom 2.0.6, the host fetches the message of an assertion, and `log` has one value.
     is_early: bool,
     memory_limit: usize,
-    places: Vec<Place>,
+    locations: Vec<Place>,
     /// The output of circom's `log` can show secret values, so without this nothing is kept.
     log: Option<Log>,
     /// The address of the 32 bytes for field elements, once the inputs are being set.
@@ -33,7 +33,7 @@ impl Runtime {
     pub(crate) fn new(module: &dyn Module, templates: Arc<[String]>, memory_limit: usize) -> Self {
         let is_early =
             !module.has_import(Import::ErrorMessage) && !module.has_import(Import::LogText);
-        Self { templates, is_early, memory_limit, places: Vec::new(), log: None, shared: 0 }
+        Self { templates, is_early, memory_limit, locations: Vec::new(), log: None, shared: 0 }
     }
 
     pub fn log_to(&mut self, lines: impl FnMut(Zeroizing<String>) + Send + 'static) {
@@ -47,11 +47,11 @@ impl Runtime {
         match import {
             Import::Exception => {
                 if is_early && argument == ASSERTION {
-                    note_place(instance)?;
+                    note_location(instance)?;
                 }
                 return Err(instance.runtime().exception(argument));
             }
-            Import::ErrorMessage => note_place(instance)?,
+            Import::ErrorMessage => note_location(instance)?,
             Import::LogText => {
                 // Reading moves a counter in the module's memory, which a wrong index can show.
                 let message = message(instance)?;
@@ -73,31 +73,31 @@ impl Runtime {
     }
 
     fn log(&mut self) -> Option<&mut Log> {
-        self.log.as_mut().filter(|log| log.has_room())
+        self.log.as_mut().filter(|log| log.has_capacity())
     }
 
     /// The caller that sets an input adds its name.
     fn exception(&mut self, code: u32) -> Halt {
-        let places = std::mem::take(&mut self.places);
+        let locations = std::mem::take(&mut self.locations);
         match code {
             1 => GeneratorError::UnknownInput(String::new()).into(),
-            ASSERTION => GeneratorError::Assertion(places).into(),
+            ASSERTION => GeneratorError::Assertion(locations).into(),
             5 => Halt::out_of_memory(self.memory_limit),
             6 => GeneratorError::WrongLength { name: String::new(), given: 0 }.into(),
-            7 => GeneratorError::SanityCheck(Violation::IndexOutOfBounds, places).into(),
-            8 => GeneratorError::SanityCheck(Violation::DivisionByZero, places).into(),
-            9 => GeneratorError::SanityCheck(Violation::IndexOverflow, places).into(),
+            7 => GeneratorError::SanityCheck(Violation::IndexOutOfBounds, locations).into(),
+            8 => GeneratorError::SanityCheck(Violation::DivisionByZero, locations).into(),
+            9 => GeneratorError::SanityCheck(Violation::IndexOverflow, locations).into(),
             // The module chose the number, so it could contain an input.
             _ => GeneratorError::Failed("it reports an unknown exception".into()).into(),
         }
     }
 }
 
-fn note_place(instance: &mut dyn Instance) -> Result<(), Halt> {
+fn note_location(instance: &mut dyn Instance) -> Result<(), Halt> {
     let message = message(instance)?;
-    let Runtime { places, templates, .. } = instance.runtime();
-    if places.len() < MESSAGES {
-        places.extend(str::from_utf8(&message).ok().and_then(|text| place(text, templates)));
+    let Runtime { locations, templates, .. } = instance.runtime();
+    if locations.len() < MESSAGES {
+        locations.extend(str::from_utf8(&message).ok().and_then(|text| location(text, templates)));
     }
     Ok(())
 }
@@ -116,11 +116,11 @@ fn message(instance: &mut dyn Instance) -> Result<Zeroizing<Vec<u8>>, Halt> {
 
 /// Understands "Error in template NAME line: NUMBER", and the same for a function. A hostile module
 /// could put an input into its message, so nothing else is kept, and only names that its file has.
-fn place(message: &str, templates: &[String]) -> Option<Place> {
+fn location(message: &str, templates: &[String]) -> Option<Place> {
     let (kind, rest) = message.trim().strip_prefix("Error in ")?.split_once(' ')?;
     let (name, line) = rest.split_once(" line: ")?;
     let template = templates.iter().find(|template| *template == name)?.clone();
     let line = if line.len() <= 6 { line.parse().ok()? } else { return None };
-    let place = Place { template, line, is_function: kind == "function" };
-    (place.kind() == kind).then_some(place)
+    let location = Place { template, line, is_function: kind == "function" };
+    (location.kind() == kind).then_some(location)
 }

@@ -59,7 +59,8 @@ fn node_count(head: &[u8]) -> Option<u64> {
 
 /// The number of nodes, and that of the constants among them, as far as the file goes.
 pub(super) fn count_nodes(mut file: impl BufRead) -> io::Result<(u64, u64)> {
-    let (mut nodes, mut constants) = (0, 0);
+    let mut nodes = 0;
+    let mut constants = 0;
     let mut count = || {
         let mut buffer = [0; u8::MAX as usize];
         file.read_exact(&mut buffer[..HEAD_BYTES])?;

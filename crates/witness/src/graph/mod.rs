@@ -132,7 +132,7 @@ impl Graph {
 
     /// The memory of one run, without its witness.
     pub(crate) fn memory_bytes(&self) -> u64 {
-        let others = self.steps.as_ref().map_or(0, |steps| steps.places - self.wires as usize);
+        let others = self.steps.as_ref().map_or(0, |steps| steps.indices - self.wires as usize);
         // A place can have a mark of one byte.
         33 * others as u64 + 32 * u64::from(self.table.values())
     }
@@ -168,7 +168,8 @@ impl Graph {
     ) -> Result<Vec<[u8; 32]>, GeneratorError> {
         let not_loaded = || GeneratorError::Failed("only its description is loaded".to_owned());
         let steps = self.steps.as_ref().ok_or_else(not_loaded)?;
-        let (is_over, stop) = (platform::timer(limits), Signal::current());
+        let is_over = platform::timer(limits);
+        let stop = Signal::current();
         let check_time = || match is_over() {
             Some(time) => Err(GeneratorError::Limit(format!("it ran for more than {time:?}"))),
             None => stop.check(),
@@ -194,7 +195,7 @@ impl Graph {
             return Err(GeneratorError::MissingInputs { given: count, expected });
         }
         let mut all = Zeroizing::new(Vec::with_capacity(1 + expected as usize));
-        all.push(std::array::from_fn(|place| u8::from(place == 0)));
+        all.push(std::array::from_fn(|index| u8::from(index == 0)));
         given.iter().for_each(|(_, values)| all.extend_from_slice(values));
         Ok(all)
     }

@@ -54,9 +54,10 @@ pub(super) fn field<'a>(rest: &mut &'a [u8]) -> Result<Option<Field<'a>>, Damage
 pub(super) fn numbers<const N: usize>(mut message: &[u8]) -> Result<[u32; N], Damage> {
     let mut numbers = [0; N];
     while let Some(Field { tag, number, bytes }) = field(&mut message)? {
-        let place = usize::try_from(tag).ok().and_then(|tag| numbers.get_mut(tag.checked_sub(1)?));
-        let place = place.filter(|_| bytes.is_none()).ok_or(Damage("a field is unknown"))?;
-        *place = index(number)?;
+        let position =
+            usize::try_from(tag).ok().and_then(|tag| numbers.get_mut(tag.checked_sub(1)?));
+        let position = position.filter(|_| bytes.is_none()).ok_or(Damage("a field is unknown"))?;
+        *position = index(number)?;
     }
     Ok(numbers)
 }

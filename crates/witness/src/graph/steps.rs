@@ -31,12 +31,12 @@ pub(super) struct Step {
 
 impl Step {
     /// Whether the result depends on an integer division by zero. `marks` tells that of each place.
-    fn is_marked(&self, places: &[[u8; 32]], marks: &[bool]) -> bool {
-        let [a, b, c] = self.operands.map(|place| place as usize);
+    fn is_marked(&self, indices: &[[u8; 32]], marks: &[bool]) -> bool {
+        let [a, b, c] = self.operands.map(|index| index as usize);
         match self.operator {
-            Operator::Select => marks[a] || marks[if places[a] == [0; 32] { c } else { b }],
-            Operator::Quotient | Operator::Remainder if places[b] == [0; 32] => true,
-            operator => [a, b][..operator.arity()].iter().any(|place| marks[*place]),
+            Operator::Select => marks[a] || marks[if indices[a] == [0; 32] { c } else { b }],
+            Operator::Quotient | Operator::Remainder if indices[b] == [0; 32] => true,
+            operator => [a, b][..operator.arity()].iter().any(|index| marks[*index]),
         }
     }
 }
@@ -85,41 +85,41 @@ pub(super) struct Steps {
     /// Pairs of a wire and an earlier one with the same node.
     repeated: Vec<(u32, u32)>,
     wires: usize,
-    pub(super) places: usize,
+    pub(super) indices: usize,
 }
 
 impl Steps {
     /// `wires` has the node of each wire.
     pub(super) fn new(Nodes { mut steps, constants }: Nodes, wires: &[u32]) -> Self {
-        let mut place_of = vec![UNUSED; steps.len()];
+        let mut index_of = vec![UNUSED; steps.len()];
         let mut repeated = Vec::new();
         for (wire, node) in (0..).zip(wires) {
-            match &mut place_of[*node as usize] {
-                place @ &mut UNUSED => *place = wire,
+            match &mut index_of[*node as usize] {
+                index @ &mut UNUSED => *index = wire,
                 earlier => repeated.push((wire, *earlier)),
             }
         }
-        let mut places = wires.len() as u32;
+        let mut indices = wires.len() as u32;
         let mut free = Vec::new();
         // Backwards, a value's first use is its last one.
         for (node, step) in steps.iter_mut().enumerate().rev() {
-            step.result = place_of[node];
+            step.result = index_of[node];
             if step.result == UNUSED {
                 continue;
             }
             free.extend((step.result as usize >= wires.len()).then_some(step.result));
             for operand in &mut step.operands[..step.operator.arity()] {
-                let place = &mut place_of[*operand as usize];
-                if *place == UNUSED {
-                    *place = free.pop().unwrap_or(places);
-                    places = places.max(*place + 1);
+                let index = &mut index_of[*operand as usize];
+                if *index == UNUSED {
+                    *index = free.pop().unwrap_or(indices);
+                    indices = indices.max(*index + 1);
                 }
-                *operand = *place;
+                *operand = *index;
             }
         }
         steps.retain(|step| step.result != UNUSED);
         repeated.shrink_to_fit();
-        Self { steps, constants, repeated, wires: wires.len(), places: places as usize }
+        Self { steps, constants, repeated, wires: wires.len(), indices: indices as usize }
     }
 
     pub(super) fn memory_bytes(&self) -> u64 {
@@ -135,32 +135,32 @@ impl Steps {
         field: &Constants,
         check_time: impl Fn() -> Result<(), GeneratorError>,
     ) -> Result<Vec<[u8; 32]>, GeneratorError> {
-        let mut places = Zeroizing::new(vec![[0; 32]; self.places]);
+        let mut indices = Zeroizing::new(vec![[0; 32]; self.indices]);
         // Most runs never divide by zero, and need no marks.
         let mut marks = Vec::new();
         for mut steps in self.steps.chunks(STEPS_PER_LOOK) {
             check_time()?;
             if marks.is_empty() {
-                steps = self.run_until_division_by_zero(steps, inputs, &mut places, field);
+                steps = self.run_until_division_by_zero(steps, inputs, &mut indices, field);
             }
             for step in steps {
-                marks.resize(self.places, false);
-                let is_marked = step.is_marked(&places, &marks);
+                marks.resize(self.indices, false);
+                let is_marked = step.is_marked(&indices, &marks);
                 if is_marked && (step.result as usize) < self.wires {
                     return Err(GeneratorError::FailedOnInputs("divides by zero".into()));
                 }
                 marks[step.result as usize] = is_marked;
                 // No wire depends on a marked value, so it is not computed.
                 if !is_marked {
-                    self.run_until_division_by_zero(from_ref(step), inputs, &mut places, field);
+                    self.run_until_division_by_zero(from_ref(step), inputs, &mut indices, field);
                 }
             }
         }
         for (wire, earlier) in &self.repeated {
-            places[*wire as usize] = places[*earlier as usize];
+            indices[*wire as usize] = indices[*earlier as usize];
         }
         // A witness wipes its whole capacity, and much faster.
-        let mut wires = std::mem::take(&mut *places);
+        let mut wires = std::mem::take(&mut *indices);
         wires.truncate(self.wires);
         Ok(wires)
     }
@@ -170,11 +170,11 @@ impl Steps {
         &self,
         steps: &'a [Step],
         inputs: &[[u8; 32]],
-        places: &mut [[u8; 32]],
+        indices: &mut [[u8; 32]],
         field: &Constants,
     ) -> &'a [Step] {
         for (done, &Step { operator, operands: [a, b, c], result }) in steps.iter().enumerate() {
-            let at = |place: u32| number(&places[place as usize]);
+            let at = |index: u32| number(&indices[index as usize]);
             let value = match operator {
                 Operator::Input => number(&inputs[a as usize]),
                 Operator::Constant => product(self.constants[a as usize], ONE, field),
@@ -186,7 +186,7 @@ impl Steps {
                 // The second operand of a unary operator is the place 0.
                 _ => operator.apply(at(a), at(b), field),
             };
-            for (bytes, limb) in places[result as usize].as_chunks_mut().0.iter_mut().zip(value) {
+            for (bytes, limb) in indices[result as usize].as_chunks_mut().0.iter_mut().zip(value) {
                 *bytes = limb.to_le_bytes();
             }
         }

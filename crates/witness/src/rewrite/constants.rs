@@ -46,7 +46,8 @@ impl Constants {
 
 /// Divides a power of two by the prime. The quotient is modulo 2^64.
 fn power_of_two(exponent: u32, modulus: &[u64; 4]) -> (u64, [u64; 4]) {
-    let (mut quotient, mut rest) = (0, [1, 0, 0, 0]);
+    let mut quotient = 0;
+    let mut rest = [1, 0, 0, 0];
     for _ in 0..exponent {
         quotient <<= 1;
         let mut carry = 0;

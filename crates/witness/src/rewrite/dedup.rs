@@ -32,27 +32,29 @@ pub(super) fn merge<'a>(
     bodies: impl Iterator<Item = (&'a mut Vec<u8>, Signature)>,
     first: u32,
 ) -> Option<Vec<Common>> {
-    let (mut groups, mut common) = (BTreeMap::<_, Vec<_>>::new(), Vec::new());
+    let mut groups = BTreeMap::<_, Vec<_>>::new();
+    let mut common = Vec::new();
     for (body, signature) in bodies.filter(|(body, _)| body.len() >= BODY_BYTES_MIN) {
         let (shape, constants) = without_constants(body)?;
         groups.entry((signature, shape)).or_default().push((body, constants));
     }
-    for ((signature, _), group) in groups.into_iter().filter(|it| it.1.len() >= GROUP_MIN) {
-        let ((model, own), parameters) = (&group[0], signature.parameters);
-        let differs = |place: &usize| group.iter().any(|it| it.1[*place] != own[*place]);
-        let places: Vec<usize> = (0..own.len()).filter(differs).collect();
-        if places.len() > DIFFERENCES_MAX {
+    for ((signature, _), group) in groups.into_iter().filter(|entry| entry.1.len() >= GROUP_MIN) {
+        let (model, own) = &group[0];
+        let parameters = signature.parameters;
+        let differs = |index: &usize| group.iter().any(|member| member.1[*index] != own[*index]);
+        let indices: Vec<usize> = (0..own.len()).filter(differs).collect();
+        if indices.len() > DIFFERENCES_MAX {
             continue;
         }
-        let body = with_parameters(model, parameters, &places)?;
+        let body = with_parameters(model, parameters, &indices)?;
         for (body, constants) in group {
             let mut call = Function::new([]);
             (0..parameters).for_each(|parameter| _ = call.instructions().local_get(parameter));
-            places.iter().for_each(|place| _ = call.instructions().i64_const(constants[*place]));
+            indices.iter().for_each(|index| _ = call.instructions().i64_const(constants[*index]));
             call.instructions().call(first + common.len() as u32).end();
             *body = call.into_raw_body();
         }
-        common.push(Common { signature, constants: places.len() as u32, body });
+        common.push(Common { signature, constants: indices.len() as u32, body });
     }
     Some(common)
 }
@@ -75,21 +77,21 @@ fn without_constants(body: &[u8]) -> Option<(Vec<u8>, Vec<i64>)> {
 }
 
 /// The body with further parameters for the constants at these places.
-fn with_parameters(body: &[u8], parameters: u32, places: &[usize]) -> Option<Vec<u8>> {
-    let moved = |local: u32| if local < parameters { local } else { local + places.len() as u32 };
-    let mut place = 0;
+fn with_parameters(body: &[u8], parameters: u32, indices: &[usize]) -> Option<Vec<u8>> {
+    let moved = |local: u32| if local < parameters { local } else { local + indices.len() as u32 };
+    let mut index = 0;
     changed(body, |operator, mut code| match *operator {
         Operator::LocalGet { local_index } => _ = code.local_get(moved(local_index)),
         Operator::LocalSet { local_index } => _ = code.local_set(moved(local_index)),
         Operator::LocalTee { local_index } => _ = code.local_tee(moved(local_index)),
         Operator::I32Const { .. } | Operator::I64Const { .. } => {
-            if let Ok(new) = places.binary_search(&place) {
+            if let Ok(new) = indices.binary_search(&index) {
                 code.local_get(parameters + new as u32);
                 if matches!(operator, Operator::I32Const { .. }) {
                     code.i32_wrap_i64();
                 }
             }
-            place += 1;
+            index += 1;
         }
         _ => {}
     })
@@ -104,7 +106,8 @@ fn changed(
         FunctionBody::new(BinaryReader::new(body, 0)).get_operators_reader().ok()?;
     let mut new = body[..operators.original_position() as usize].to_vec();
     while !operators.eof() {
-        let (start, written) = (operators.original_position(), new.len());
+        let start = operators.original_position();
+        let written = new.len();
         change(&operators.read().ok()?, InstructionSink::new(&mut new));
         if new.len() == written {
             new.extend(&body[start as usize..operators.original_position() as usize]);

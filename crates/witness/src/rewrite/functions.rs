@@ -11,7 +11,7 @@
 
 use wasm_encoder::{BlockType, ValType};
 
-use super::code::{Code, Instruction, Number, Place, Value, ZERO, after};
+use super::code::{Code, Instruction, Location, Number, Value, ZERO, after};
 use super::patterns::ELEMENT_BYTES;
 use super::scratch::Scratch;
 use super::slots::Slot;
@@ -23,19 +23,19 @@ pub(super) const LONG_MONTGOMERY: Value = Value::Constant(3 << 62);
 pub(super) const LONG_OR_NEGATIVE: Value = Value::Constant(1 << 63 | 1 << 31);
 
 /// The parameters of most functions: the place of the result, and the operands.
-pub(super) const R: Place = Place::Parameter(0);
-pub(super) const A: Place = Place::Parameter(1);
-pub(super) const B: Place = Place::Parameter(2);
+pub(super) const R: Location = Location::Parameter(0);
+pub(super) const A: Location = Location::Parameter(1);
+pub(super) const B: Location = Location::Parameter(2);
 
-pub(super) const X: Place = Scratch::X.place();
-pub(super) const Y: Place = Scratch::Y.place();
-const FACTOR: Place = Scratch::Factor.place();
+pub(super) const X: Location = Scratch::X.location();
+pub(super) const Y: Location = Scratch::Y.location();
+const FACTOR: Location = Scratch::Factor.location();
 
 /// Fewer elements do not pay for the call with which the engine copies them.
-const PIECE_MIN: i32 = 8;
+const CHUNK_MIN: i32 = 8;
 /// The most elements that the engine copies or clears at once. Above 2 KiB, glibc uses string
 /// instructions, which on AMD's processors take twice as long for these addresses.
-pub(super) const PIECE_MAX: u32 = 50;
+pub(super) const CHUNK_MAX: u32 = 50;
 
 pub(super) type Write = fn(&mut Code<'_>);
 
@@ -84,7 +84,8 @@ pub(super) const FUNCTIONS: &[(Slot, u32, Write)] = &[
     (Slot::LongSub, 3, |code| long_sum(code, |code, x, y| code.subtract_modulo(x, y))),
     (Slot::LongMul, 3, long_product),
     (Slot::Product, 3, |code| {
-        let (x, y) = (code.load_number(R, 0), code.load_number(A, 0));
+        let x = code.load_number(R, 0);
+        let y = code.load_number(A, 0);
         let product = code.product(x, y);
         code.store_number(B, 0, product);
     }),
@@ -101,24 +102,25 @@ pub(super) fn short(code: &mut Code<'_>, element: Value) -> Value {
 
 /// The first eight bytes of both operands, and of both together.
 pub(super) fn operands(code: &mut Code<'_>) -> (Value, Value, Value) {
-    let (a, b) = (code.load(A, 0), code.load(B, 0));
+    let a = code.load(A, 0);
+    let b = code.load(B, 0);
     (a, b, code.any(&[a, b]))
 }
 
 /// The 256 bits of an element's value. They pass through `scratch` unless the element has them.
-pub(super) fn normal_number(code: &mut Code<'_>, element: Place, scratch: Place) -> Number {
+pub(super) fn normal_number(code: &mut Code<'_>, element: Location, scratch: Location) -> Number {
     let flags = code.load(element, 0);
     code.push(flags).push(LONG_MONTGOMERY).op().i64_and();
     code.push(LONG).op().i64_eq().if_(BlockType::Result(ValType::I32));
-    code.push_place(element).op().i32_const(8).i32_add().else_();
+    code.push_location(element).op().i32_const(8).i32_add().else_();
     code.pass(&[element, scratch]).call(Slot::Normal);
-    code.push_place(scratch).op().end();
+    code.push_location(scratch).op().end();
     let address = code.pop_word();
-    code.load_number(Place::After(address, 0), 0)
+    code.load_number(Location::After(address, 0), 0)
 }
 
 /// Writes a value that is below the prime, in the short form if it is small.
-pub(super) fn write(code: &mut Code<'_>, to: Place, value: Number) {
+pub(super) fn write(code: &mut Code<'_>, to: Location, value: Number) {
     let high = code.with((value[0], Value::Constant(31)), Instruction::I64ShrU);
     let rest = code.any(&[high, value[1], value[2], value[3]]);
     code.push(rest).op().i64_eqz().if_(BlockType::Empty);
@@ -130,7 +132,7 @@ pub(super) fn write(code: &mut Code<'_>, to: Place, value: Number) {
 }
 
 /// Writes a value in the form that the flags tell.
-fn write_as(code: &mut Code<'_>, flags: Value, to: Place, value: Number) {
+fn write_as(code: &mut Code<'_>, flags: Value, to: Location, value: Number) {
     code.push(flags).push(MONTGOMERY).op().i64_and().i64_eqz().if_(BlockType::Empty);
     write(code, to, value);
     code.op().else_();
@@ -140,12 +142,12 @@ fn write_as(code: &mut Code<'_>, flags: Value, to: Place, value: Number) {
 }
 
 /// Writes a signed number.
-pub(super) fn write_signed(code: &mut Code<'_>, to: Place, value: Value) {
+pub(super) fn write_signed(code: &mut Code<'_>, to: Location, value: Value) {
     let low = short(code, value);
     code.push(value).push(low).op().i64_eq().if_(BlockType::Empty);
-    code.push_place(to).push(value);
+    code.push_location(to).push(value);
     code.op().i32_wrap_i64().i64_extend_i32_u().i64_store(after(0)).else_();
-    code.push_place(to).push(value).call(Slot::Set);
+    code.push_location(to).push(value).call(Slot::Set);
     code.op().end();
 }
 
@@ -165,7 +167,7 @@ fn short_bits_or(code: &mut Code<'_>, operation: Instruction, otherwise: Slot) {
     code.push(both).push(LONG_OR_NEGATIVE).op().i64_and().i64_eqz().if_(BlockType::Empty);
     let result = code.with((a, b), operation);
     // Without the flags.
-    code.push_place(R).push(result);
+    code.push_location(R).push(result);
     code.op().i32_wrap_i64().i64_extend_i32_u().i64_store(after(0)).else_();
     code.pass(&[R, A, B]).call(otherwise);
     code.op().end();
@@ -189,11 +191,11 @@ fn compare(
     code: &mut Code<'_>,
     operation: Instruction,
     otherwise: Slot,
-    order: (Place, Place),
+    order: (Location, Location),
     meaning: bool,
 ) {
     let (a, b, both) = operands(code);
-    code.push_place(R).push(both).push(ZERO).op().i64_ge_s();
+    code.push_location(R).push(both).push(ZERO).op().i64_ge_s();
     code.op().if_(BlockType::Result(ValType::I32));
     code.push(a).op().i32_wrap_i64();
     code.push(b).op().i32_wrap_i64();
@@ -206,7 +208,7 @@ fn compare(
     code.op().end().i64_extend_i32_u().i64_store(after(0));
 }
 
-pub(super) fn copy(code: &mut Code<'_>, to: Place, from: Place, offsets: &[u64]) {
+pub(super) fn copy(code: &mut Code<'_>, to: Location, from: Location, offsets: &[u64]) {
     for offset in offsets {
         let word = code.load(from, *offset);
         code.store(to, *offset, word);
@@ -216,18 +218,18 @@ pub(super) fn copy(code: &mut Code<'_>, to: Place, from: Place, offsets: &[u64])
 /// Copies elements as circom's loop does, from the first to the last.
 fn copy_n(code: &mut Code<'_>) {
     let bytes = ELEMENT_BYTES.cast_signed();
-    let most = PIECE_MAX.cast_signed();
+    let most = CHUNK_MAX.cast_signed();
     code.op().block(BlockType::Empty).loop_(BlockType::Empty);
-    code.op().local_get(2).i32_const(PIECE_MIN).i32_lt_u().br_if(1);
+    code.op().local_get(2).i32_const(CHUNK_MIN).i32_lt_u().br_if(1);
     code.op().local_get(2).i32_const(most).local_get(2).i32_const(most).i32_lt_u().select();
     let count = code.pop_word();
     code.op().local_get(count).i32_const(bytes).i32_mul();
-    let piece = code.pop_word();
+    let chunk = code.pop_word();
     // If the target begins within the source, that loop reads what it has written.
-    code.pass(&[R, A]).op().i32_sub().local_get(piece).i32_lt_u().br_if(1);
-    code.pass(&[R, A]).op().local_get(piece).memory_copy(0, 0);
+    code.pass(&[R, A]).op().i32_sub().local_get(chunk).i32_lt_u().br_if(1);
+    code.pass(&[R, A]).op().local_get(chunk).memory_copy(0, 0);
     for parameter in [0, 1] {
-        code.op().local_get(parameter).local_get(piece).i32_add().local_set(parameter);
+        code.op().local_get(parameter).local_get(chunk).i32_add().local_set(parameter);
     }
     code.op().local_get(2).local_get(count).i32_sub().local_set(2).br(0).end().end();
     // The third parameter counts down, and the first two move on.
@@ -248,10 +250,10 @@ fn is_true(code: &mut Code<'_>) {
     code.push(any).push(ZERO).op().i64_ne().end();
 }
 
-fn logical(code: &mut Code<'_>, operands: &[Place], operation: Instruction) {
-    code.push_place(R);
+fn logical(code: &mut Code<'_>, operands: &[Location], operation: Instruction) {
+    code.push_location(R);
     for operand in operands {
-        code.push_place(*operand).call(Slot::IsTrue);
+        code.push_location(*operand).call(Slot::IsTrue);
     }
     code.instruction(operation).op().i64_extend_i32_u().i64_store(after(0));
 }
@@ -272,7 +274,7 @@ fn to_int(code: &mut Code<'_>) {
 
 /// The caller reads the 256 bits.
 fn to_long_normal(code: &mut Code<'_>) {
-    code.push_place(R).push_place(R).op().i32_const(8).i32_add();
+    code.push_location(R).push_location(R).op().i32_const(8).i32_add();
     code.call(Slot::Normal);
     code.store(R, 0, LONG);
 }
@@ -291,7 +293,8 @@ fn negate(code: &mut Code<'_>) {
 }
 
 fn equal(code: &mut Code<'_>) {
-    let (a, b) = (code.load(R, 0), code.load(A, 0));
+    let a = code.load(R, 0);
+    let b = code.load(A, 0);
     let both = code.any(&[a, b]);
     code.push(both).push(ZERO).op().i64_ge_s().if_(BlockType::Result(ValType::I32));
     code.push(a).op().i32_wrap_i64();
@@ -303,27 +306,29 @@ fn equal(code: &mut Code<'_>) {
         code.op().local_get(parameter).i32_const(8).i32_add().local_set(parameter);
     }
     code.op().else_();
-    for (parameter, place) in [(0, X), (1, Y)] {
-        code.pass(&[Place::Parameter(parameter), place]).call(Slot::Normal);
-        code.push_place(place).op().local_set(parameter);
+    for (parameter, location) in [(0, X), (1, Y)] {
+        code.pass(&[Location::Parameter(parameter), location]).call(Slot::Normal);
+        code.push_location(location).op().local_set(parameter);
     }
     code.op().end();
-    let (left, right) = (code.load_number(R, 0), code.load_number(A, 0));
+    let left = code.load_number(R, 0);
+    let right = code.load_number(A, 0);
     let difference = code.each(left, right, Instruction::I64Xor);
     let difference = code.any(&difference);
     code.push(difference).op().i64_eqz().end();
 }
 
 fn greater(code: &mut Code<'_>) {
-    let (a, b) = (code.load(R, 0), code.load(A, 0));
+    let a = code.load(R, 0);
+    let b = code.load(A, 0);
     let both = code.any(&[a, b]);
     code.push(both).push(ZERO).op().i64_ge_s().if_(BlockType::Result(ValType::I32));
     code.push(a).op().i32_wrap_i64();
     code.push(b).op().i32_wrap_i64().i32_gt_s().else_();
     // Values above half the prime are negative. This addition makes them the smallest ones.
     let half = code.half();
-    let [left, right] = [(R, X), (A, Y)].map(|(element, place)| {
-        let value = normal_number(code, element, place);
+    let [left, right] = [(R, X), (A, Y)].map(|(element, location)| {
+        let value = normal_number(code, element, location);
         let moved = code.add(value, half);
         code.reduce(moved)
     });
@@ -342,7 +347,7 @@ fn not(code: &mut Code<'_>) {
 
 fn long_bits(code: &mut Code<'_>, operation: Instruction) {
     let [left, right] =
-        [(A, X), (B, Y)].map(|(element, place)| normal_number(code, element, place));
+        [(A, X), (B, Y)].map(|(element, location)| normal_number(code, element, location));
     let result = code.each(left, right, operation);
     let result = code.cut(result);
     write(code, R, result);
@@ -381,7 +386,7 @@ fn montgomery(code: &mut Code<'_>) {
     code.store_number(A, 0, value);
     code.op().else_();
     code.store_number(FACTOR, 0, square);
-    code.pass(&[Place::After(0, 8), FACTOR, A]).call(Slot::Product);
+    code.pass(&[Location::After(0, 8), FACTOR, A]).call(Slot::Product);
     code.op().end().else_();
     let value = code.load_number(R, 8);
     code.store_number(A, 0, value);
@@ -409,17 +414,18 @@ fn long_sum(code: &mut Code<'_>, operation: fn(&mut Code<'_>, Number, Number) ->
     code.push(MONTGOMERY).push(LONG).push(form).push(ZERO).op().i64_ne().select();
     let flag = code.pop();
     // The parameters are changed to the addresses of 256 bits in the same form.
-    for (parameter, element, place) in [(1, a, X), (2, b, Y)] {
+    for (parameter, element, location) in [(1, a, X), (2, b, Y)] {
         code.push(element).push(flag).op().i64_and().i64_eqz().if_(BlockType::Empty);
         code.push(form).push(ZERO).op().i64_ne().if_(BlockType::Empty);
-        code.pass(&[Place::Parameter(parameter), place]).call(Slot::Montgomery);
+        code.pass(&[Location::Parameter(parameter), location]).call(Slot::Montgomery);
         code.op().else_();
-        code.pass(&[Place::Parameter(parameter), place]).call(Slot::Normal);
+        code.pass(&[Location::Parameter(parameter), location]).call(Slot::Normal);
         code.op().end();
-        code.push_place(place).op().local_set(parameter).else_();
+        code.push_location(location).op().local_set(parameter).else_();
         code.op().local_get(parameter).i32_const(8).i32_add().local_set(parameter).end();
     }
-    let (x, y) = (code.load_number(A, 0), code.load_number(B, 0));
+    let x = code.load_number(A, 0);
+    let y = code.load_number(B, 0);
     let sum = operation(code, x, y);
     write_as(code, flag, R, sum);
 }
@@ -436,12 +442,13 @@ fn product(code: &mut Code<'_>) {
         let factor = short(code, element);
         code.push(factor).op().i64_const(2).i64_lt_u().if_(BlockType::Empty);
         // Bits are unpredictable, so they take no branch.
-        let (flags, mask) = (code.load(other, 0), code.with((ZERO, factor), Instruction::I64Sub));
+        let flags = code.load(other, 0);
+        let mask = code.with((ZERO, factor), Instruction::I64Sub);
         let flags = code.with((flags, mask), Instruction::I64And);
         copy(code, R, other, &ELEMENT[1..]);
         code.store(R, 0, flags);
         code.op().else_();
-        code.push_place(other).push(factor).push_place(R).call(Slot::Scale);
+        code.push_location(other).push(factor).push_location(R).call(Slot::Scale);
         code.op().end().return_().end();
     }
     code.pass(&[R, A, B]).call(Slot::LongMul);
@@ -450,7 +457,8 @@ fn product(code: &mut Code<'_>) {
 /// Both operands are long.
 fn long_product(code: &mut Code<'_>) {
     let (a, b, both) = operands(code);
-    let (x, y) = (code.load_number(A, 8), code.load_number(B, 8));
+    let x = code.load_number(A, 8);
+    let y = code.load_number(B, 8);
     // Two normal values below 2^128, whose product is often below the prime.
     let flags = code.with((both, MONTGOMERY), Instruction::I64And);
     let high = code.any(&[flags, x[2], x[3], y[2], y[3]]);
@@ -463,7 +471,7 @@ fn long_product(code: &mut Code<'_>) {
     write(code, R, product);
     code.op().return_().end().end();
 
-    code.pass(&[1, 2, 0].map(|element| Place::After(element, 8))).call(Slot::Product);
+    code.pass(&[1, 2, 0].map(|element| Location::After(element, 8))).call(Slot::Product);
     let product = code.load_number(R, 8);
     // Of two normal values, this is the product divided by 2^256. Otherwise one of the two factors
     // of 2^256 or both are in it, and it has the normal or the Montgomery form.
@@ -479,6 +487,6 @@ fn long_product(code: &mut Code<'_>) {
 pub(super) fn write_times_radix_squared(code: &mut Code<'_>, number: Number) {
     code.store_number(R, 8, number);
     code.store_number(FACTOR, 0, Code::constant(code.field.powers[2]));
-    code.pass(&[Place::After(0, 8), FACTOR, Place::After(0, 8)]).call(Slot::Product);
+    code.pass(&[Location::After(0, 8), FACTOR, Location::After(0, 8)]).call(Slot::Product);
     code.store(R, 0, LONG_MONTGOMERY);
 }

@@ -2,7 +2,7 @@
 
 use wasm_encoder::BlockType;
 
-use super::code::{Code, Instruction, Number, Place, Value, ZERO, after};
+use super::code::{Code, Instruction, Location, Number, Value, ZERO, after};
 use super::functions::{
     A, B, LONG, LONG_MONTGOMERY, LONG_OR_NEGATIVE, R, Write, X, Y, normal_number, operands, short,
     write, write_signed,
@@ -11,12 +11,12 @@ use super::scratch::Scratch;
 use super::slots::Slot;
 
 const BETWEEN_ZEROS: u32 = Scratch::Shifted.address();
-const BASE: Place = Scratch::Base.place();
-const BASE_NUMBER: Place = Place::Fixed(Scratch::Base.number());
-const POWER: Place = Scratch::Power.place();
-const EXPONENT_ELEMENT: Place = Scratch::Exponent.place();
+const BASE: Location = Scratch::Base.location();
+const BASE_NUMBER: Location = Location::Fixed(Scratch::Base.number());
+const POWER: Location = Scratch::Power.location();
+const EXPONENT_ELEMENT: Location = Scratch::Exponent.location();
 const EXPONENT_ADDRESS: u32 = Scratch::Exponent.number();
-const EXPONENT: Place = Place::Fixed(EXPONENT_ADDRESS);
+const EXPONENT: Location = Location::Fixed(EXPONENT_ADDRESS);
 const REST: u32 = Scratch::Rest.address();
 const QUOTIENT: u32 = Scratch::Quotient.address();
 
@@ -61,7 +61,7 @@ fn shift(code: &mut Code<'_>) {
     code.store(R, 0, ZERO);
     code.op().return_().end();
 
-    code.push_place(A).push_place(Place::Fixed(BETWEEN_ZEROS)).call(Slot::Normal);
+    code.push_location(A).push_location(Location::Fixed(BETWEEN_ZEROS)).call(Slot::Normal);
     code.op().i64_const(0).local_get(2).i64_extend_i32_s().i64_sub();
     let first = code.pop();
     let shifted = bits_from(code, first);
@@ -77,7 +77,7 @@ fn bits_from(code: &mut Code<'_>, first: Value) -> Number {
     let bit = code.with((first, Value::Constant(63)), Instruction::I64And);
     let other = code.with((bit, Value::Constant(63)), Instruction::I64Xor);
     let address = (byte, Value::Constant(BETWEEN_ZEROS.into()));
-    let address = Place::Computed(code.with(address, Instruction::I64Add));
+    let address = Location::Computed(code.with(address, Instruction::I64Add));
     let limbs = [0, 8, 16, 24, 32].map(|limb| code.load(address, limb));
     [0, 1, 2, 3].map(|limb| {
         let low = code.with((limbs[limb], bit), Instruction::I64ShrU);
@@ -98,13 +98,15 @@ fn shift_left(code: &mut Code<'_>) {
     // Big integers compute `1 << n` for each limb. Within three limbs, that is below the prime.
     code.push(both).push(LONG_OR_NEGATIVE).op().i64_and().i64_eqz();
     code.push(b).op().i32_wrap_i64().i32_const(3 * 64).i32_lt_u().i32_and().if_(BlockType::Empty);
-    let (number, distance) = (short(code, a), short(code, b));
+    let number = short(code, a);
+    let distance = short(code, b);
     let bit = code.with((distance, Value::Constant(63)), Instruction::I64And);
-    let (low, high) = (code.with((number, bit), Instruction::I64Shl), next_bits(code, number, bit));
+    let low = code.with((number, bit), Instruction::I64Shl);
+    let high = next_bits(code, number, bit);
     code.store_number(R, 8, [ZERO; 4]);
-    code.push_place(R).push(distance).op().i32_wrap_i64().i32_const(6).i32_shr_u();
+    code.push_location(R).push(distance).op().i32_wrap_i64().i32_const(6).i32_shr_u();
     code.op().i32_const(3).i32_shl().i32_add();
-    let limb = Place::After(code.pop_word(), 0);
+    let limb = Location::After(code.pop_word(), 0);
     code.store(limb, 8, low);
     code.store(limb, 16, high);
     code.store(R, 0, LONG);
@@ -118,19 +120,19 @@ fn shift_right(code: &mut Code<'_>) {
     let (a, b, both) = operands(code);
     code.push(both).push(LONG_OR_NEGATIVE).op().i64_and().i64_eqz();
     code.push(b).op().i32_wrap_i64().i32_const(32).i32_lt_u().i32_and().if_(BlockType::Empty);
-    code.push_place(R).push(a).op().i32_wrap_i64();
+    code.push_location(R).push(a).op().i32_wrap_i64();
     code.push(b).op().i32_wrap_i64().i32_shr_u().i64_extend_i32_u().i64_store(after(0));
     code.op().return_().end();
     // The operand keeps the normal form, because its other bits are usually next.
     code.push(a).push(LONG_MONTGOMERY).op().i64_ge_u().if_(BlockType::Empty);
-    code.push_place(A).call(Slot::ToLongNormal);
+    code.push_location(A).call(Slot::ToLongNormal);
     code.op().end();
     let distance = short(code, b);
     code.push(a).push(ZERO).op().i64_lt_s();
     code.push(b).push(ZERO).op().i64_ge_s().i32_and();
     code.push(distance).op().i64_const(256).i64_lt_u().i32_and().if_(BlockType::Empty);
     let number = code.load_number(A, 8);
-    code.store_number(Place::Fixed(BETWEEN_ZEROS), 0, number);
+    code.store_number(Location::Fixed(BETWEEN_ZEROS), 0, number);
     let result = bits_from(code, distance);
     write(code, R, result);
     code.op().else_();
@@ -149,13 +151,14 @@ fn divide_short_or(code: &mut Code<'_>, operation: Instruction, result: u32) {
     let result_value = code.with(numbers, operation);
     code.store(R, 0, result_value);
     code.op().else_();
-    code.pass(&[R, A, B, Place::Fixed(result)]).call(Slot::Divide);
+    code.pass(&[R, A, B, Location::Fixed(result)]).call(Slot::Divide);
     code.op().end();
 }
 
 /// The last parameter tells which result is wanted.
 fn divide(code: &mut Code<'_>) {
-    let (value, divisor) = (normal_number(code, A, X), normal_number(code, B, Y));
+    let value = normal_number(code, A, X);
+    let divisor = normal_number(code, B, Y);
     let any = code.any(&divisor);
     code.push(any).op().i64_eqz().if_(BlockType::Empty);
     code.push(ZERO).push(ZERO).op().i64_div_u().drop().end();
@@ -169,7 +172,7 @@ fn divide(code: &mut Code<'_>) {
     let rest = code.each(value, less, Instruction::I64And);
     write(code, R, rest);
     code.op().else_();
-    code.store_number(Place::Fixed(BETWEEN_ZEROS), 0, value);
+    code.store_number(Location::Fixed(BETWEEN_ZEROS), 0, value);
     code.push(ZERO);
     for limb in less {
         code.push(limb).op().i64_popcnt().i64_add();
@@ -179,27 +182,30 @@ fn divide(code: &mut Code<'_>) {
     write(code, R, quotient);
     code.op().end().return_().end();
 
-    code.store_number(Place::Fixed(REST), 0, value);
-    code.store_number(Place::Fixed(QUOTIENT), 0, [ZERO; 4]);
+    code.store_number(Location::Fixed(REST), 0, value);
+    code.store_number(Location::Fixed(QUOTIENT), 0, [ZERO; 4]);
     let (high, exponent) = highest(code, divisor);
     let high = code.with((high, Value::Constant(32)), Instruction::I64ShrU);
     let high = code.with((high, Value::Constant(1)), Instruction::I64Add);
     let exponent = code.with((exponent, Value::Constant(32)), Instruction::I64Add);
     code.op().block(BlockType::Empty).loop_(BlockType::Empty);
-    let rest = code.load_number(Place::Fixed(REST), 0);
+    let rest = code.load_number(Location::Fixed(REST), 0);
     let (_, done) = code.subtract(rest, divisor);
     code.push(done).push(ZERO).op().i64_ne().br_if(1);
     divide_step(code, rest, divisor, (high, exponent));
     code.op().br(0).end().end();
-    let result = code.load_number(Place::Parameter(3), 0);
+    let result = code.load_number(Location::Parameter(3), 0);
     write(code, R, result);
 }
 
 /// The highest 64 bits of a number, and their position. It is negative for smaller numbers.
 fn highest(code: &mut Code<'_>, number: Number) -> (Value, Value) {
-    let (mut high, mut low, mut position) = (number[0], ZERO, ZERO);
+    let mut high = number[0];
+    let mut low = ZERO;
+    let mut position = ZERO;
     for limb in 1..4 {
-        let (is_zero, at) = (number[limb], Value::Constant(64 * limb as u64));
+        let is_zero = number[limb];
+        let at = Value::Constant(64 * limb as u64);
         let mut pick = |yes: Value, no: Value| {
             code.push(yes).push(no).push(is_zero).push(ZERO).op().i64_ne().select();
             code.pop()
@@ -240,7 +246,7 @@ fn divide_step(code: &mut Code<'_>, rest: Number, divisor: Number, rounded: (Val
     let low = code.with((factor, bit), Instruction::I64Shl);
     let high = next_bits(code, factor, bit);
     let limb = code.with((distance, Value::Constant(6)), Instruction::I64ShrU);
-    let at = Place::Computed(code.with((limb, Value::Constant(3)), Instruction::I64Shl));
+    let at = Location::Computed(code.with((limb, Value::Constant(3)), Instruction::I64Shl));
 
     let first = code.row(&[ZERO; 4], &divisor, low);
     let second = code.row(&first[1..], &divisor, high);
@@ -251,7 +257,8 @@ fn divide_step(code: &mut Code<'_>, rest: Number, divisor: Number, rounded: (Val
 
 fn power(code: &mut Code<'_>) {
     let (a, b, both) = operands(code);
-    let (one, bits) = (Value::Constant(1), Value::Constant(code.field.bits.into()));
+    let one = Value::Constant(1);
+    let bits = Value::Constant(code.field.bits.into());
     // A power of two that is below the prime.
     code.push(both).push(ZERO).op().i64_ge_s();
     code.push(a).op().i32_wrap_i64().i32_const(2).i32_eq().i32_and();
@@ -268,7 +275,7 @@ fn power(code: &mut Code<'_>) {
     // That is a defect, which circom 2.2.3 avoids, but the result has to be the same.
     code.op().local_get(1).local_get(2).i32_eq().if_(BlockType::Empty);
     code.store(EXPONENT_ELEMENT, 0, LONG_MONTGOMERY);
-    code.push_place(EXPONENT_ELEMENT).op().local_set(1).end();
+    code.push_location(EXPONENT_ELEMENT).op().local_set(1).end();
     code.pass(&[A, R]).call(Slot::Raise);
 }
 
@@ -292,7 +299,7 @@ fn raise(code: &mut Code<'_>) {
     code.set(left);
     code.pass(&[POWER, POWER, POWER]).call(Slot::Mul);
     let byte = code.with((left, Value::Constant(3)), Instruction::I64ShrU);
-    let byte = code.load(Place::Computed(byte), EXPONENT_ADDRESS.into());
+    let byte = code.load(Location::Computed(byte), EXPONENT_ADDRESS.into());
     let bit = code.with((left, Value::Constant(7)), Instruction::I64And);
     code.push(byte).push(bit).op().i64_shr_u().i32_wrap_i64().i32_const(1).i32_and();
     code.op().if_(BlockType::Empty);

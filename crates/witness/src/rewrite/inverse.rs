@@ -50,8 +50,8 @@ fn short_inverse(code: &mut Code<'_>, number: Value) -> Number {
     let size = code.with((flipped, sign), Instruction::I64Sub);
     let (_, rest) = divide_short(code, &[a, b, c, d, ZERO], size);
     // Euclid's algorithm. Each remainder is -p times its factor, modulo |n|.
-    let remainders = [size, rest].map(|it| code.variable(it));
-    let factors = [ZERO, Value::Constant(u64::MAX)].map(|it| code.variable(it));
+    let remainders = [size, rest].map(|value| code.variable(value));
+    let factors = [ZERO, Value::Constant(u64::MAX)].map(|value| code.variable(value));
     code.op().loop_(BlockType::Empty);
     let quotient = code.with((remainders[0], remainders[1]), Instruction::I64DivU);
     for [old, new] in [remainders, factors] {
@@ -70,7 +70,8 @@ fn short_inverse(code: &mut Code<'_>, number: Value) -> Number {
 
 /// The quotient and the remainder of five limbs. The divisor is short, and exceeds the last one.
 fn divide_short(code: &mut Code<'_>, limbs: &[Value], divisor: Value) -> (Number, Value) {
-    let (mut quotient, mut rest) = ([ZERO; 4], limbs[4]);
+    let mut quotient = [ZERO; 4];
+    let mut rest = limbs[4];
     for (limb, shift) in (0..4).rev().flat_map(|limb| [(limb, 32), (limb, 0)]) {
         code.push(limbs[limb]).op().i64_const(shift).i64_shr_u().i32_wrap_i64().i64_extend_i32_u();
         code.push(rest).op().i64_const(32).i64_shl().i64_or();

@@ -72,7 +72,8 @@ pub(crate) fn signals(wasm: &[u8]) -> Option<u32> {
 /// The most bytes that one function reserves on circom's stack.
 pub(crate) fn largest_frame(wasm: &[u8]) -> usize {
     let bodies = Parts::read(wasm).ok().flatten().unwrap_or_default().bodies;
-    let frames = bodies.iter().filter_map(|it| Frame::read(&mut it.get_operators_reader().ok()?));
+    let frames =
+        bodies.iter().filter_map(|body| Frame::read(&mut body.get_operators_reader().ok()?));
     frames.map(|frame| frame.bytes as usize).max().unwrap_or(0)
 }
 
@@ -89,9 +90,9 @@ fn rewrite(parts: &Parts<'_>, field: &Constants) -> Option<Vec<u8>> {
     let typed = others.iter_mut().zip(parts.signatures.get(COUNT as usize..)?);
     let typed = typed.filter_map(|(body, signature)| Some((body, (*signature)?)));
     let common = dedup::merge(typed, parts.imports + parts.bodies.len() as u32)?;
-    let places = parts.used.iter().map(|index| index.wrapping_sub(parts.imports));
-    for place in places.filter(|place| *place < COUNT) {
-        rewriter.called |= Slot::called_at(place)?.bit();
+    let indices = parts.used.iter().map(|index| index.wrapping_sub(parts.imports));
+    for position in indices.filter(|position| *position < COUNT) {
+        rewriter.called |= Slot::called_at(position)?.bit();
     }
     let mut code = functions(field, parts.imports, rewriter.called);
     for function in &others {
@@ -104,9 +105,11 @@ fn rewrite(parts: &Parts<'_>, field: &Constants) -> Option<Vec<u8>> {
 fn functions(field: &Constants, imports: u32, mut wanted: u128) -> CodeSection {
     let mut unused = Function::new([]);
     unused.instructions().unreachable().end();
-    let (mut bodies, mut written) = (vec![unused; COUNT as usize], 0);
+    let mut bodies = vec![unused; COUNT as usize];
+    let mut written = 0;
     let all = || functions::FUNCTIONS.iter().chain(integers::FUNCTIONS);
-    while let Some((slot, parameters, write)) = all().find(|it| wanted & !written & it.0.bit() != 0)
+    while let Some((slot, parameters, write)) =
+        all().find(|candidate| wanted & !written & candidate.0.bit() != 0)
     {
         let mut code = Code::new(field, imports, *parameters);
         write(&mut code);

@@ -141,7 +141,9 @@ impl<'a> Parts<'a> {
 
     /// The first word of the data segment at this address.
     pub(super) fn word_at(&self, address: u32) -> Option<u32> {
-        Some(u32::from_le_bytes(*self.data.iter().rfind(|it| it.0 == address)?.1.first_chunk()?))
+        Some(u32::from_le_bytes(
+            *self.data.iter().rfind(|segment| segment.0 == address)?.1.first_chunk()?,
+        ))
     }
 
     /// The same module with other code, more functions, the [`MARK`], and no names. `arrays` become
@@ -152,7 +154,8 @@ impl<'a> Parts<'a> {
         common: &[Common],
         arrays: &[u8],
     ) -> Option<Vec<u8>> {
-        let (mut types, mut functions) = (Vec::new(), Vec::new());
+        let mut types = Vec::new();
+        let mut functions = Vec::new();
         for (index, Common { signature, constants, body }) in (self.types.len()..).zip(common) {
             let own = repeat_n(ValType::I32, signature.parameters as usize);
             let all: Vec<_> = own.chain(repeat_n(ValType::I64, *constants as usize)).collect();
@@ -163,7 +166,8 @@ impl<'a> Parts<'a> {
             index.encode(&mut functions);
             code.raw(body);
         }
-        let (mut module, mut mark) = (Module::new(), Vec::new());
+        let mut module = Module::new();
+        let mut mark = Vec::new();
         MARK.encode(&mut mark);
         mark.extend([ExportKind::Memory as u8, 0]);
         for (id, range) in self.sections.iter().filter(|(id, _)| *id < SectionId::Code as u8) {
@@ -187,8 +191,10 @@ impl<'a> Parts<'a> {
 
     /// Joins segments that nearly touch, because wasmtime compiles code for each one.
     fn joined_data(&self) -> Vec<(usize, Vec<u8>)> {
-        let (mut joined, mut highest) = (Vec::<(usize, Vec<u8>)>::new(), 0);
-        for (address, bytes) in self.data.iter().map(|(address, it)| (*address as usize, *it)) {
+        let mut joined = Vec::<(usize, Vec<u8>)>::new();
+        let mut highest = 0;
+        for (address, bytes) in self.data.iter().map(|(address, bytes)| (*address as usize, *bytes))
+        {
             let is_next = address.checked_sub(highest).is_some_and(|gap| gap < GAP_MAX);
             match joined.last_mut() {
                 Some((first, last)) if is_next && highest - *first == last.len() => {
@@ -204,8 +210,9 @@ impl<'a> Parts<'a> {
 }
 
 fn signature(function: &FuncType) -> Option<Signature> {
-    let (parameters, results) = (function.params(), function.results());
-    let is_plain = parameters.iter().chain(results).all(|it| *it == wasmparser::ValType::I32);
+    let parameters = function.params();
+    let results = function.results();
+    let is_plain = parameters.iter().chain(results).all(|kind| *kind == wasmparser::ValType::I32);
     is_plain.then_some(Signature { parameters: parameters.len() as u32, results: results.len() })
 }
 
@@ -224,7 +231,8 @@ fn segments(section: DataSectionReader<'_>) -> Option<Vec<(u32, &[u8])>> {
 
 /// The content of a section, with `count` more entries.
 pub(crate) fn extended(section: &[u8], count: usize, entries: &[u8]) -> Option<Vec<u8>> {
-    let (mut reader, mut new) = (BinaryReader::new(section, 0), Vec::new());
+    let mut reader = BinaryReader::new(section, 0);
+    let mut new = Vec::new();
     (reader.read_var_u32().ok()? as usize + count).encode(&mut new);
     Some([&new, &section[reader.current_position()..], entries].concat())
 }

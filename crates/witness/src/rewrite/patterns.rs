@@ -10,7 +10,9 @@ pub(crate) const ELEMENT_BYTES: u32 = 40;
 /// The number of a function's locals, if all have 32 bits.
 pub(super) fn locals(body: &FunctionBody<'_>) -> Option<u32> {
     let groups = body.get_locals_reader().ok()?.into_iter();
-    groups.map(|group| group.ok().filter(|it| it.1 == ValType::I32).map(|it| it.0)).sum()
+    groups
+        .map(|group| group.ok().filter(|locals| locals.1 == ValType::I32).map(|locals| locals.0))
+        .sum()
 }
 
 /// The part of circom's stack that a template or a function has: variables, then temporaries.
@@ -35,7 +37,8 @@ impl Frame {
             Ok(LocalSet { local_index: temporaries }), Ok(I32Const { value: bytes }), Ok(Call { .. }),
         ] = std::array::from_fn(|_| rest.read()) else { return None };
         let sizes @ [variable_bytes, bytes] = [variable_bytes, bytes].map(i32::cast_unsigned);
-        let is_whole = sizes.is_sorted() && sizes.iter().all(|it| it.is_multiple_of(ELEMENT_BYTES));
+        let is_whole =
+            sizes.is_sorted() && sizes.iter().all(|size| size.is_multiple_of(ELEMENT_BYTES));
         (is_whole && local_index == variables).then(|| {
             *operators = rest;
             Self { variables, temporaries, variable_bytes, bytes }
@@ -65,7 +68,10 @@ pub(crate) fn copy_loop(mut block: BinaryReader<'_>, copy: u32) -> Option<[u32; 
         Operator::LocalGet { local_index } => Some(local_index),
         _ => None,
     });
-    let (count, to, from, mut bytes) = (locals.next()?, locals.next()?, locals.next()?, Vec::new());
+    let count = locals.next()?;
+    let to = locals.next()?;
+    let from = locals.next()?;
+    let mut bytes = Vec::new();
     let mut expected = InstructionSink::new(&mut bytes);
     expected.loop_(BlockType::Empty).local_get(count).i32_eqz().br_if(1);
     expected.local_get(to).local_get(from).call(copy);

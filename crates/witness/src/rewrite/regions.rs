@@ -20,7 +20,8 @@ impl Regions {
         // free space.
         let [create, _] = parts.bodies.last_chunk()?;
         let (components, _) = first_load(&mut create.get_operators_reader().ok()?)?;
-        let (signals, (constants, table)) = (Wires::from_parts(parts)?.signals, parts.constants());
+        let signals = Wires::from_parts(parts)?.signals;
+        let (constants, table) = parts.constants();
         let stack = parts.word_at(STACK_POINTER)?;
         let fits = components.checked_sub(signals)?.is_multiple_of(ELEMENT_BYTES)
             && constants.checked_sub(components)? >= 4

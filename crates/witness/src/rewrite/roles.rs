@@ -21,19 +21,24 @@ pub(crate) struct Roles {
 impl Roles {
     /// `None` if the runtime calls an operator, or an inner field function.
     pub(crate) fn from_parts(parts: &Parts<'_>, regions: Regions) -> Option<Self> {
-        let (mut index, mut log, mut called) = (parts.imports + COUNT, None, 0);
+        let mut index = parts.imports + COUNT;
+        let mut log = None;
+        let mut called = 0;
         for body in parts.bodies.get(COUNT as usize..)? {
             // The circuit begins with a function, or with the creation of a component.
             let mut operators = body.get_operators_reader().ok()?;
             if Frame::read(&mut operators).is_some()
-                || first_load(&mut operators.clone()).is_some_and(|it| it.0 == regions.components)
+                || first_load(&mut operators.clone())
+                    .is_some_and(|load| load.0 == regions.components)
             {
                 break;
             }
             for operator in operators {
                 let Operator::Call { function_index } = operator.ok()? else { continue };
-                let place @ ..COUNT = function_index.wrapping_sub(parts.imports) else { continue };
-                let slot = Slot::called_at(place).filter(|slot| slot.operands().is_none())?;
+                let position @ ..COUNT = function_index.wrapping_sub(parts.imports) else {
+                    continue;
+                };
+                let slot = Slot::called_at(position).filter(|slot| slot.operands().is_none())?;
                 if slot == Slot::ToLongNormal && Some(index) != parts.get_witness {
                     log = Some(index);
                 }

@@ -1,7 +1,7 @@
 //! The memory that only the field functions use. circom's own ones have their temporaries there, so
 //! it begins as zeros.
 
-use super::code::Place;
+use super::code::Location;
 use super::patterns::ELEMENT_BYTES;
 
 const FIRST: u32 = 992;
@@ -48,15 +48,16 @@ const SIZES: [(Scratch, u32); 11] = [
 
 impl Scratch {
     pub(super) const fn address(self) -> u32 {
-        let (mut address, mut index) = (FIRST, 0);
+        let mut address = FIRST;
+        let mut index = 0;
         while SIZES[index].0 as u8 != self as u8 {
             (address, index) = (address + SIZES[index].1, index + 1);
         }
         address
     }
 
-    pub(super) const fn place(self) -> Place {
-        Place::Fixed(self.address())
+    pub(super) const fn location(self) -> Location {
+        Location::Fixed(self.address())
     }
 
     /// The address of the 256 bits, if the area is an element.

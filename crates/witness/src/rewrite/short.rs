@@ -6,7 +6,7 @@
 
 use wasm_encoder::{BlockType, ValType};
 
-use super::code::{Code, Instruction, Place, Value, ZERO};
+use super::code::{Code, Instruction, Location, Value, ZERO};
 use super::functions::{ELEMENT, copy, short};
 use super::slots::Slot;
 
@@ -15,7 +15,7 @@ const SHORT_BITS: u32 = 31;
 
 #[derive(Clone, Copy)]
 pub(super) enum Operand {
-    Element(Place),
+    Element(Location),
     /// Its address, and its value if that is short.
     Constant(u32, Option<i32>),
 }
@@ -24,7 +24,7 @@ pub(super) enum Operand {
 pub(super) struct Step {
     pub(super) slot: Slot,
     /// Without this, the step pushes its answer.
-    pub(super) to: Option<Place>,
+    pub(super) to: Option<Location>,
     pub(super) operands: Vec<Operand>,
 }
 
@@ -36,10 +36,10 @@ struct Integer {
 }
 
 impl Operand {
-    pub(super) const fn place(self) -> Place {
+    pub(super) const fn location(self) -> Location {
         match self {
-            Self::Element(place) => place,
-            Self::Constant(address, _) => Place::Fixed(address),
+            Self::Element(location) => location,
+            Self::Constant(address, _) => Location::Fixed(address),
         }
     }
 
@@ -56,7 +56,7 @@ impl Step {
             return code.store(to, 0, Value::Constant(value.cast_unsigned().into()));
         }
         code.pass(self.to.as_slice());
-        self.operands.iter().for_each(|operand| _ = code.push_place(operand.place()));
+        self.operands.iter().for_each(|operand| _ = code.push_location(operand.location()));
         code.call(self.slot);
     }
 
@@ -88,14 +88,16 @@ pub(super) fn inline(code: &mut Code<'_>, steps: &[Step]) {
 
 /// The code leaves its block if a value is not short, and has then stored nothing.
 fn attempt(code: &mut Code<'_>, steps: &[Step]) {
-    let (mut known, mut words) = (Vec::new(), Vec::new());
+    let mut known = Vec::new();
+    let mut words = Vec::new();
     for (position, step) in steps.iter().enumerate() {
         for operand in &step.operands {
-            if let Operand::Element(place) = *operand
-                && steps[..position].iter().all(|earlier| earlier.to != Some(place))
+            if let Operand::Element(location) = *operand
+                && steps[..position].iter().all(|earlier| earlier.to != Some(location))
             {
-                let word = code.load(place, 0);
-                known.push((Some(place), Integer { value: short(code, word), bits: SHORT_BITS }));
+                let word = code.load(location, 0);
+                known
+                    .push((Some(location), Integer { value: short(code, word), bits: SHORT_BITS }));
                 words.push(word);
             }
         }
@@ -103,7 +105,9 @@ fn attempt(code: &mut Code<'_>, steps: &[Step]) {
     leave_if_negative(code, &words);
     for step in steps {
         let operands = step.operands.iter().filter_map(|operand| match *operand {
-            Operand::Element(place) => Some(known.iter().rfind(|it| it.0 == Some(place))?.1),
+            Operand::Element(location) => {
+                Some(known.iter().rfind(|entry| entry.0 == Some(location))?.1)
+            }
             Operand::Constant(_, value) => value.map(constant),
         });
         // An operator with one operand has a zero on its left.
@@ -113,7 +117,7 @@ fn attempt(code: &mut Code<'_>, steps: &[Step]) {
     let mut results = &known[words.len()..];
     while let [(to, result), later @ ..] = results {
         match to {
-            Some(_) if later.iter().any(|it| it.0 == *to) => {}
+            Some(_) if later.iter().any(|result| result.0 == *to) => {}
             Some(to) => {
                 let low = (result.value, Value::Constant(u32::MAX.into()));
                 let element = code.with(low, Instruction::I64And);
@@ -153,8 +157,8 @@ fn operate(code: &mut Code<'_>, slot: Slot, [a, b]: [Integer; 2]) -> Integer {
         Slot::Add | Slot::Sub | Slot::Neg | Slot::Mul => {}
         Slot::Shl | Slot::Shr => {
             let most = Value::Constant(if slot == Slot::Shl { SHORT_BITS.into() } else { 63 });
-            let room = code.with((most, b.value), Instruction::I64Sub);
-            leave_if_negative(code, &[a.value, b.value, room]);
+            let capacity = code.with((most, b.value), Instruction::I64Sub);
+            leave_if_negative(code, &[a.value, b.value, capacity]);
         }
         _ => leave_if_negative(code, &[a.value, b.value]),
     }

@@ -72,8 +72,8 @@ pub(crate) enum Slot {
 
 impl Slot {
     /// The function at this place, if the rest of a module may call it.
-    pub(crate) fn called_at(place: u32) -> Option<Self> {
-        CALLED.into_iter().find(|slot| *slot as u32 == place)
+    pub(crate) fn called_at(index: u32) -> Option<Self> {
+        CALLED.into_iter().find(|slot| *slot as u32 == index)
     }
 
     /// Its bit in a set of slots.

@@ -95,8 +95,10 @@ impl Accounts<'_> {
         overlap_seconds: Option<u64>,
         KeyIdentity { id, digest }: KeyIdentity,
     ) -> Result<(ApiKey, Tenant), RequestError> {
-        let (raft, old) = (self.raft, self.key(old).await?);
-        let (now, overlap) = (raft.now(), overlap_seconds.unwrap_or(OVERLAP_SECONDS));
+        let raft = self.raft;
+        let old = self.key(old).await?;
+        let now = raft.now();
+        let overlap = overlap_seconds.unwrap_or(OVERLAP_SECONDS);
         if !old.is_valid(now) {
             return Err(RequestError::Conflict("the key has expired or was revoked"));
         }
@@ -109,7 +111,7 @@ impl Accounts<'_> {
             return Err(RequestError::Conflict(reason));
         }
         let tenant =
-            raft.with_ledger(|it| it.tenant(old.tenant)).ok_or(Rejection::UnknownTenant)?;
+            raft.with_ledger(|ledger| ledger.tenant(old.tenant)).ok_or(Rejection::UnknownTenant)?;
         let circuit = self.circuit_of(old.id);
         let key = ApiKey { id, digest, created_at: now, last_used_at: None, ..old };
         // The new key comes first: if the second command fails, both are valid.
@@ -122,8 +124,10 @@ impl Accounts<'_> {
     /// The key with this number, if the caller may change it.
     async fn key(&self, id: KeyId) -> Result<ApiKey, RequestError> {
         let is_allowed = |key: &&ApiKey| self.is_operator || key.tenant == self.tenant;
-        self.find(|it| it.api_key(id).filter(is_allowed).cloned().ok_or(Rejection::UnknownKey))
-            .await
+        self.find(|ledger| {
+            ledger.api_key(id).filter(is_allowed).cloned().ok_or(Rejection::UnknownKey)
+        })
+        .await
     }
 }
 

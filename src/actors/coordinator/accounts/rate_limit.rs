@@ -34,7 +34,8 @@ impl SubmissionCounts {
         let Quota { submissions_per_minute_max: Some(per_minute), .. } = tenant.quota else {
             return Ok(None);
         };
-        let (now, mut windows) = (Instant::now(), self.0.lock());
+        let now = Instant::now();
+        let mut windows = self.0.lock();
         if windows.len() > 2 * Policy::TENANTS_MAX {
             // At least half of them belong to deleted tenants.
             windows.retain(|_, window| window.began.elapsed() < RateLimit::WINDOW);

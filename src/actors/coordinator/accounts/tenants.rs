@@ -92,8 +92,11 @@ impl Accounts<'_> {
     ) -> Result<TenantId, RequestError> {
         // A retry finds the tenant among the deleted ones.
         let find = |ledger: &Ledger| {
-            let deleted = ledger.deleted_tenants().filter(|it| it.name.as_str() == name);
-            ledger.tenant_named(name).map(|it| it.id).or(deleted.map(|it| it.id).max())
+            let deleted = ledger.deleted_tenants().filter(|tenant| tenant.name.as_str() == name);
+            ledger
+                .tenant_named(name)
+                .map(|tenant| tenant.id)
+                .or(deleted.map(|tenant| tenant.id).max())
         };
         let tenant = self.find(|ledger| find(ledger).ok_or(Rejection::UnknownTenant)).await?;
         let refused = |reason| Err(RequestError::Conflict(reason));

@@ -113,14 +113,17 @@ impl TenantWebhooks<'_> {
         webhook: WebhookId,
     ) -> Result<(Webhook, Zeroizing<String>), RequestError> {
         let NewSecret { text, sealed } = self.new_secret(webhook)?;
-        let (tenant, at) = (self.tenant, self.raft.now());
+        let tenant = self.tenant;
+        let at = self.raft.now();
         self.change(WebhookCommand::Rotate { tenant, webhook, sealed, at }).await?;
         let rotated = self.raft.with_ledger(|ledger| ledger.webhook(tenant, webhook).cloned());
         Ok((rotated.ok_or(Rejection::UnknownWebhook)?, text))
     }
 
     pub async fn test(&self, webhook: WebhookId) -> Result<MessageId, RequestError> {
-        let (tenant, subject, at) = (self.tenant, uuid::Uuid::new_v4(), self.raft.now());
+        let tenant = self.tenant;
+        let subject = uuid::Uuid::new_v4();
+        let at = self.raft.now();
         match self.change(WebhookCommand::Test { tenant, webhook, subject, at }).await? {
             Reply::MessageCreated(message) => Ok(message),
             _ => Err(TaskError::Internal("the ledger returned no message".into()).into()),

@@ -6,7 +6,7 @@ use crate::coordinator::circuits::hide_unproven_outputs;
 use futures_util::stream::{self, StreamExt as _, TryStreamExt as _};
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
-use zkpnet_archive::{ArchiveError, ArchiveItem, Claim, ItemContent};
+use zkpnet_archive::{ArchiveError, ArchiveItem, CursorClaim, ItemContent};
 use zkpnet_base::telemetry::table;
 use zkpnet_ledger::{
     ArchiveStatus, BodyKey, Command, Ledger, OutboxContent, TaskId, TaskState, Term,
@@ -27,7 +27,7 @@ pub(super) struct Round {
     /// The term that this node leads, if any.
     pub(super) term: Option<Term>,
     /// The claim to continue with. Without one the round claims the cursor.
-    pub(super) claimed: Option<Claim>,
+    pub(super) claimed: Option<CursorClaim>,
     /// Whether a node that does not lead should check the archive.
     pub(super) is_look_due: bool,
     pub(super) batch_max: usize,
@@ -36,7 +36,7 @@ pub(super) struct Round {
 /// The result of a round.
 #[derive(Default)]
 pub(super) struct Rounded {
-    pub(super) claimed: Option<Claim>,
+    pub(super) claimed: Option<CursorClaim>,
     /// When to claim or check the archive next. `None` keeps the time that was set before.
     pub(super) look_in: Option<Duration>,
     /// Whether the round claimed the archive, even if it failed afterwards.
@@ -104,15 +104,15 @@ impl Parts {
 
     async fn attempt(&self, round: Round, rounded: &mut Rounded) -> Result<(), RoundError> {
         let Some(term) = round.term else { return self.look(round.is_look_due, rounded).await };
-        let standing = self.raft.with_ledger(Ledger::archive);
+        let status = self.raft.with_ledger(Ledger::archive);
         let Some(archive) = &self.archive else {
             rounded.look_in = Some(LOOK_EVERY);
-            return self.do_without(&standing).await;
+            return self.do_without(&status).await;
         };
         // When the rules are raised, tasks need the newest schema. A new claim brings it.
         let rules = self.raft.with_ledger(Ledger::rules);
         let has_schema = self.migrated_for.load(Ordering::Relaxed) >= rules.0;
-        let is_valid = has_schema && standing.policy == Some(archive.policy);
+        let is_valid = has_schema && status.policy == Some(archive.policy);
         let claimed = match round.claimed.filter(|_| is_valid) {
             Some(claimed) => claimed,
             None => {
@@ -132,8 +132,8 @@ impl Parts {
 
     /// The round of a leader without a database. It does not turn archiving off, because the node
     /// may only lack a setting. If a voter has a database, that voter becomes the leader.
-    async fn do_without(&self, standing: &ArchiveStatus) -> Result<(), RoundError> {
-        if standing.policy.is_none() {
+    async fn do_without(&self, status: &ArchiveStatus) -> Result<(), RoundError> {
+        if status.policy.is_none() {
             return Ok(());
         }
         if let Some(other) = self.service.voter_with_archive() {
@@ -182,7 +182,7 @@ impl Parts {
     /// Claims the cursor. If one of an earlier leader's two steps was lost, this makes cursor and
     /// ledger agree again.
     /// The claim is valid for one term.
-    async fn claim(&self, archive: &ArchiveParts, term: Term) -> Result<Claim, RoundError> {
+    async fn claim(&self, archive: &ArchiveParts, term: Term) -> Result<CursorClaim, RoundError> {
         let Some(cluster) = self.service.cluster_id() else { return Err(RoundError::NotLeading) };
         // This proposal is a barrier. If an earlier `Archived` of this node had an unknown outcome,
         // it is now before the barrier in the log, or it is lost. Otherwise it could be committed
@@ -220,10 +220,10 @@ impl Parts {
         &self,
         archive: &ArchiveParts,
         term: Term,
-        claim: Claim,
+        claim: CursorClaim,
         batch_max: usize,
         rounded: &mut Rounded,
-    ) -> Result<(Claim, bool), RoundError> {
+    ) -> Result<(CursorClaim, bool), RoundError> {
         let entries = self.raft.with_ledger(|ledger| ledger.outbox(batch_max));
         let has_more = entries.len() == batch_max;
         let Some((position, _)) = entries.last() else { return Ok((claim, false)) };

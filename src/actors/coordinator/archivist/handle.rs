@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use tokio::sync::watch;
-use zkpnet_archive::{ArchiveError, ArchivePlace, ArchiveStore, ArchivedTask};
+use zkpnet_archive::{ArchiveError, ArchivePosition, ArchiveStore, ArchivedTask};
 use zkpnet_ledger::{JobTask, TaskFilter, TaskId, TenantId};
 use zkpnet_raft::RaftService;
 
@@ -17,10 +17,10 @@ pub struct ArchiveHealth {
     /// Why the archive does not work, or is not known to work yet.
     pub error: Option<String>,
     /// Why this node cannot archive, although it leads and the archive works.
-    pub hindrance: Option<String>,
+    pub blocker: Option<String>,
     /// Why old tasks are not deleted from the archive, or the coordinators not recorded in it,
     /// although it accepts finished tasks.
-    pub upkeep_error: Option<String>,
+    pub maintenance_error: Option<String>,
 }
 
 impl ArchiveHealth {
@@ -122,7 +122,7 @@ impl ArchivistHandle {
         &self,
         tenant: TenantId,
         filter: &TaskFilter,
-        before: Option<ArchivePlace>,
+        before: Option<ArchivePosition>,
         limit: usize,
     ) -> Result<Vec<ArchivedTask>, ReadingError> {
         match &self.store {

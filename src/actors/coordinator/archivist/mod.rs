@@ -16,7 +16,7 @@
 
 mod batches;
 mod handle;
-mod upkeep;
+mod maintenance;
 
 pub use handle::{ArchiveHealth, ArchivistHandle, ReadingError};
 
@@ -27,12 +27,12 @@ use crate::runtime::{Supervised, SupervisorHandle};
 use actix::{Actor, ActorFutureExt, AsyncContext, Context, Handler, Message, SpawnHandle};
 use batches::{BATCH_MAX, Change, End, LocalFailures, Round, Rounded};
 use handle::Epoch;
+use maintenance::MaintenanceSchedule;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU32;
 use std::time::{Duration, Instant};
 use tokio::sync::watch;
-use upkeep::UpkeepSchedule;
-use zkpnet_archive::{ArchiveError, ArchiveStore, Claim, RetentionRules};
+use zkpnet_archive::{ArchiveError, ArchiveStore, CursorClaim, RetentionRules};
 use zkpnet_base::telemetry::table;
 use zkpnet_ledger::{ArchivePolicy, Event, Term};
 use zkpnet_raft::RaftService;
@@ -68,7 +68,7 @@ pub struct Archivist {
     health: watch::Sender<ArchiveHealth>,
     term: Option<Term>,
     /// The claim on the archive's cursor in `term`.
-    claimed: Option<Claim>,
+    claimed: Option<CursorClaim>,
     is_busy: bool,
     is_woken: bool,
     failures: u32,
@@ -79,7 +79,7 @@ pub struct Archivist {
     local_failures: LocalFailures,
     /// When to claim the archive again, or to check it if this node does not lead.
     look_at: Instant,
-    upkeep: UpkeepSchedule,
+    maintenance: MaintenanceSchedule,
     timer: Option<SpawnHandle>,
 }
 
@@ -101,7 +101,7 @@ impl Archivist {
             // Exported from the start, so that monitoring sees the first error as an increase.
             table::ARCHIVE_ERRORS.counter(&[]).increment(0);
             table::ARCHIVE_BATCHES.counter(&[]).increment(0);
-            table::ARCHIVE_UPKEEP_ERRORS.counter(&[]).increment(0);
+            table::ARCHIVE_MAINTENANCE_ERRORS.counter(&[]).increment(0);
         }
         let (health, watched) = watch::channel(ArchiveHealth::at_first(archive.is_some()));
         let has_archive = archive.is_some();
@@ -123,7 +123,7 @@ impl Archivist {
             batch_max: BATCH_MAX,
             local_failures: LocalFailures::default(),
             look_at: Instant::now(),
-            upkeep: UpkeepSchedule::new(Instant::now()),
+            maintenance: MaintenanceSchedule::new(Instant::now()),
             timer: None,
         };
         let address = supervisor.supervise(factory).await;
@@ -151,7 +151,8 @@ impl Archivist {
         let is_look_due = self.look_at <= now;
         let claimed = self.claimed.take().filter(|_| !is_look_due);
         let round = Round { term: self.term, claimed, is_look_due, batch_max: self.batch_max };
-        let (parts, term) = (self.parts.clone(), self.term);
+        let parts = self.parts.clone();
+        let term = self.term;
         let work = actix::fut::wrap_future(async move { parts.round(round).await });
         context.spawn(work.map(move |rounded, archivist: &mut Self, context| {
             archivist.finish(term, rounded, context);
@@ -171,7 +172,7 @@ impl Archivist {
         let is_reached = rounded.was_claimed && matches!(rounded.end, End::Hindered(_));
         self.tell(if is_reached { &End::Good } else { &rounded.end });
         if term == self.term {
-            self.tell_hindrance(&rounded.end);
+            self.tell_blocker(&rounded.end);
         }
         match rounded.end {
             End::Failed(_) | End::Quiet | End::Hindered(_) => {
@@ -199,8 +200,10 @@ impl Archivist {
     fn rest(&mut self, context: &mut Context<Self>) {
         let now = Instant::now();
         let look_in = self.look_at.saturating_duration_since(now);
-        let upkeep_in = self.upkeep.due_in(now).filter(|_| self.claimed.is_some());
-        let pause = upkeep_in.map_or(look_in, |upkeep_in| upkeep_in.min(look_in)).max(BACKOFF_MIN);
+        let maintenance_in = self.maintenance.due_in(now).filter(|_| self.claimed.is_some());
+        let pause = maintenance_in
+            .map_or(look_in, |maintenance_in| maintenance_in.min(look_in))
+            .max(BACKOFF_MIN);
         if let Some(timer) = self.timer.replace(context.notify_later(Wake, pause)) {
             context.cancel_future(timer);
         }
@@ -210,14 +213,14 @@ impl Archivist {
     /// answers and has a schema.
     fn keep_up(&mut self, context: &mut Context<Self>) {
         let (Some(term), Some(archive)) = (self.term, self.parts.archive.clone()) else { return };
-        let Some(rows_max) = self.upkeep.begin(Instant::now()) else { return };
+        let Some(rows_max) = self.maintenance.begin(Instant::now()) else { return };
         let parts = self.parts.clone();
         let work =
             actix::fut::wrap_future(async move { parts.keep_up(&archive, term, rows_max).await });
         context.spawn(work.map(move |result, archivist: &mut Self, context| {
-            archivist.upkeep.end(Instant::now(), &result);
+            archivist.maintenance.end(Instant::now(), &result);
             if Some(term) == archivist.term {
-                archivist.tell_upkeep(result.err());
+                archivist.tell_maintenance(result.err());
             }
             if !archivist.is_busy && archivist.failures == 0 {
                 archivist.rest(context);
@@ -226,12 +229,12 @@ impl Archivist {
     }
 
     /// Publishes the result of the upkeep. A change of it is logged once.
-    fn tell_upkeep(&self, error: Option<ArchiveError>) {
+    fn tell_maintenance(&self, error: Option<ArchiveError>) {
         if error.is_some() {
-            table::ARCHIVE_UPKEEP_ERRORS.counter(&[]).increment(1);
+            table::ARCHIVE_MAINTENANCE_ERRORS.counter(&[]).increment(1);
         }
         let error = error.map(|error| error.to_string());
-        let before = self.health.borrow().upkeep_error.clone();
+        let before = self.health.borrow().maintenance_error.clone();
         match &error {
             Some(error) if before.as_ref() != Some(error) => {
                 tracing::warn!(
@@ -244,12 +247,12 @@ impl Archivist {
             _ => {}
         }
         if error != before {
-            self.health.send_modify(|health| health.upkeep_error = error);
+            self.health.send_modify(|health| health.maintenance_error = error);
         }
     }
 
     /// Publishes why this node itself cannot archive finished tasks, if that lasts.
-    fn tell_hindrance(&mut self, end: &End) {
+    fn tell_blocker(&mut self, end: &End) {
         match self.local_failures.after(end) {
             Change::None => {}
             Change::Begun(reason) => {
@@ -262,8 +265,8 @@ impl Archivist {
         }
         let reason = self.local_failures.reason().map(str::to_owned);
         self.health.send_if_modified(|health| {
-            let is_changed = health.hindrance != reason;
-            health.hindrance = reason;
+            let is_changed = health.blocker != reason;
+            health.blocker = reason;
             is_changed
         });
     }
@@ -279,8 +282,8 @@ impl Archivist {
         self.failures = 0;
         self.local_failures = LocalFailures::default();
         self.health.send_modify(|health| {
-            health.hindrance = None;
-            health.upkeep_error = None;
+            health.blocker = None;
+            health.maintenance_error = None;
         });
         true
     }
@@ -309,7 +312,7 @@ impl Archivist {
                     tracing::info!("the archive works again");
                 }
                 // The upkeep may have failed for the same reason, so it runs again now.
-                self.upkeep.hurry(Instant::now());
+                self.maintenance.hurry(Instant::now());
             }
         }
         self.health.send_modify(|health| health.error = error);

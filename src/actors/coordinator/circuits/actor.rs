@@ -84,7 +84,8 @@ impl CircuitService {
     /// If a load of the same name is running, the result may be another version.
     pub(super) async fn loaded_version(&self, view: UserCircuitView) -> LoadResult {
         let service = self.acting_for(owner_of(&view.circuit.id));
-        let (judge, circuit) = (service.clone(), view.circuit.clone());
+        let judge = service.clone();
+        let circuit = view.circuit.clone();
         let load = Load {
             id: circuit.id.clone(),
             is_usable: Box::new(move |known| known.circuit == circuit && judge.suffices(known)),
@@ -182,7 +183,7 @@ impl Handler<Ask<Export>> for Circuits {
 
     fn handle(&mut self, Ask { message, reply }: Ask<Export>, context: &mut Self::Context) {
         let Export { built_in, pool } = message;
-        if let Some((_, files)) = self.exported.as_ref().filter(|(it, _)| *it == built_in) {
+        if let Some((_, files)) = self.exported.as_ref().filter(|(kept, _)| *kept == built_in) {
             return reply.send(Ok(Arc::clone(files)));
         }
         let make = async move { pool.run(move || Arc::new(Exported::new(built_in))).await };

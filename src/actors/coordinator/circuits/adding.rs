@@ -112,7 +112,8 @@ impl CircuitService {
         let key = known.key.as_ref().map(|key| key.proving_key);
         let is_same = match request {
             Request::Circuit(new, options) => {
-                let (zkey, schema) = (new.zkey.and(key), known.description.schema.as_ref());
+                let zkey = new.zkey.and(key);
+                let schema = known.description.schema.as_ref();
                 let is_stored = |list: &InputList| {
                     schema.is_some_and(|schema| list.describes(schema, new.sym.is_some()))
                 };
@@ -228,7 +229,7 @@ impl CircuitService {
         let known = self.added(&new.id);
         let replace = options.replace && known.is_some();
         let takes_tasks =
-            known.as_ref().is_some_and(|it| self.requirements.accepts(it.key.as_ref()));
+            known.as_ref().is_some_and(|known| self.requirements.accepts(known.key.as_ref()));
         if needs_accepted_key || (replace && takes_tasks) {
             self.require_accepted(&inspected)?;
         }
@@ -313,7 +314,9 @@ impl CircuitService {
         options: &AddOptions,
         job: &Job,
     ) -> Result<(Inspected, Vec<Pin>), CircuitError> {
-        let (own, mut options, compiled) = (new.clone(), options.clone(), self.compiled.clone());
+        let own = new.clone();
+        let mut options = options.clone();
+        let compiled = self.compiled.clone();
         // Constraints that are in service must still be able to get another key or generator.
         let is_in_service =
             self.added(&new.id).is_some_and(|known| known.circuit.constraints.digest == new.r1cs);
@@ -343,8 +346,10 @@ impl CircuitService {
         for file in stored {
             pins.push(self.blobs.peers().open(BlobId::file(file.digest)).await?);
         }
-        let (files, id) = (self.files.clone(), id.clone());
-        let (report, stop) = (Arc::clone(&job.report), job.stop.clone());
+        let files = self.files.clone();
+        let id = id.clone();
+        let report = Arc::clone(&job.report);
+        let stop = job.stop.clone();
         // A check that was stopped keeps its thread until it has freed its memory.
         let check = move || {
             tracing::info!(circuit = %id, "checks the files of a circuit");
@@ -385,7 +390,8 @@ impl CircuitService {
 
     /// Copies a file to a majority. Giving up at the first failure would repeat the whole check.
     async fn replicate(&self, file: Digest) -> Result<(), CircuitError> {
-        let (peers, blob) = (self.blobs.peers(), BlobId::file(file));
+        let peers = self.blobs.peers();
+        let blob = BlobId::file(file);
         for _ in 1..COPY_ATTEMPTS {
             if peers.replicate(blob).await.is_ok() {
                 return Ok(());
@@ -420,8 +426,10 @@ impl CircuitService {
 /// The request that would add a circuit's files without a key.
 pub(super) fn files_of(circuit: &UserCircuit) -> NewCircuit {
     let digest = |file: &Option<FileRef>| file.map(|file| file.digest);
-    let (id, r1cs) = (circuit.id.clone(), circuit.constraints.digest);
-    let (wasm, sym) = (digest(&circuit.generator), digest(&circuit.symbols));
+    let id = circuit.id.clone();
+    let r1cs = circuit.constraints.digest;
+    let wasm = digest(&circuit.generator);
+    let sym = digest(&circuit.symbols);
     NewCircuit { id, r1cs, wasm, sym, zkey: None, ptau: None }
 }
 

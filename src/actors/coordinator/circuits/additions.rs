@@ -5,7 +5,7 @@
 
 use super::built_ins::built_in_with;
 use super::{CircuitError, NewCircuit, owner_of};
-use crate::runtime::{CpuPool, Party, Share, Shares};
+use crate::runtime::{CpuPool, QuotaOwner, Share, Shares};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -139,7 +139,8 @@ impl Ticket {
     }
 
     fn progress(&self) -> AddProgress {
-        let (phase, key) = (*self.report.phase.borrow(), self.report.key.status());
+        let phase = *self.report.phase.borrow();
+        let key = self.report.key.status();
         let percent = (key.done.saturating_mul(100) / key.total.max(1)).min(100) as u8;
         let progress = AddProgress { phase, percent, is_repetition: self.is_repetition };
         match phase {
@@ -201,15 +202,17 @@ impl Additions {
 
     pub(super) fn find(&mut self, request: &Request, now: Instant) -> Option<Ticket> {
         self.all.retain(|_, addition| addition.kept_until.is_none_or(|until| now < until));
-        self.all.get(request).map(|it| Ticket { is_repetition: true, ..it.ticket.clone() })
+        self.all
+            .get(request)
+            .map(|addition| Ticket { is_repetition: true, ..addition.ticket.clone() })
     }
 
     pub(super) fn begin(&mut self, request: &Request) -> Result<(Ticket, Job), CircuitError> {
         // Tasks wait for a built-in circuit, and there are only a few of them.
         let is_for_task =
             matches!(request, Request::Circuit(new, _) if built_in_with(&new.id).is_some());
-        let party = Party::Tenant(request.id().tenant());
-        let slot = (!is_for_task).then(|| self.open.take(party)).transpose().map_err(|_| {
+        let quota_owner = QuotaOwner::Tenant(request.id().tenant());
+        let slot = (!is_for_task).then(|| self.open.take(quota_owner)).transpose().map_err(|_| {
             CircuitError::Overloaded(format!(
                 "too many circuits wait to be checked: at most {OPEN_OF_TENANT_MAX} of a tenant, \
                  and {OPEN_MAX} in all"
@@ -226,7 +229,7 @@ impl Additions {
         let addition = Addition { ticket: ticket.clone(), outcome, kept_until: None, slot };
         self.all.insert(request.clone(), addition);
         let [small, large] =
-            [&self.small, &self.large].map(|it| it.acting_for(owner_of(request.id())));
+            [&self.small, &self.large].map(|pool| pool.acting_for(owner_of(request.id())));
         Ok((ticket, Job { report, stop: Stop::new(), small, large }))
     }
 
@@ -254,7 +257,7 @@ impl Additions {
         // The tenant with the most results loses one.
         let is_full = ended.values().map(Vec::len).sum::<usize>() > RESULTS_MAX;
         let most = ended.into_values().max_by_key(Vec::len).filter(|_| is_full);
-        if let Some(oldest) = most.into_iter().flatten().min().map(|(_, it)| it.clone()) {
+        if let Some(oldest) = most.into_iter().flatten().min().map(|(_, request)| request.clone()) {
             self.all.remove(&oldest);
         }
     }
@@ -278,7 +281,8 @@ mod tests {
 
     #[test]
     fn a_result_waits_for_its_client_and_only_a_refusal_of_the_files_stays_longer() {
-        let (mut additions, now) = (Additions::new(), Instant::now());
+        let mut additions = Additions::new();
+        let now = Instant::now();
         let [failed, refused, left] = [0, 1, 2].map(|number| request(1, number));
         for request in [&failed, &refused, &left] {
             let (_, job) = additions.begin(request).unwrap();
@@ -310,8 +314,11 @@ mod tests {
 
     #[test]
     fn the_results_of_one_tenant_displace_none_of_another() {
-        let (mut additions, now) = (Additions::new(), Instant::now());
-        for (tenant, number) in [(1, 0)].into_iter().chain((0..RESULTS_MAX).map(|it| (2, it))) {
+        let mut additions = Additions::new();
+        let now = Instant::now();
+        for (tenant, number) in
+            [(1, 0)].into_iter().chain((0..RESULTS_MAX).map(|number| (2, number)))
+        {
             additions.begin(&request(tenant, number)).unwrap();
             additions.end(&request(tenant, number), Ok(()), now);
         }
@@ -321,7 +328,8 @@ mod tests {
 
     #[actix_rt::test]
     async fn a_tenant_is_checked_while_the_checks_of_another_one_run_without_end() {
-        let (mut additions, mut held) = (Additions::new(), Vec::new());
+        let mut additions = Additions::new();
+        let mut held = Vec::new();
         let [busy, quiet] = [1, 2].map(|tenant| additions.begin(&request(tenant, 0)).unwrap().1);
         for bytes in [SMALL_BYTES_MAX, SMALL_BYTES_MAX + 1] {
             for _ in 0..OPEN_OF_TENANT_MAX {

@@ -18,12 +18,12 @@ impl CircuitService {
         let Some(built_in) = built_in_with(id) else { return Ok(None) };
         self.require_leader().await?;
         let CircuitFiles { r1cs, sym, generator } = self.pool.run(move || built_in.files()).await?;
-        let (r1cs, wasm, sym) = (
-            self.store_made(r1cs).await?,
-            self.store_made(generator).await?,
-            self.store_made(sym).await?,
-        );
-        let (id, wasm, sym) = (id.clone(), Some(wasm), Some(sym));
+        let r1cs = self.store_made(r1cs).await?;
+        let wasm = self.store_made(generator).await?;
+        let sym = self.store_made(sym).await?;
+        let id = id.clone();
+        let wasm = Some(wasm);
+        let sym = Some(sym);
         Ok(Some(NewCircuit { id, r1cs, wasm, sym, zkey: None, ptau: None }))
     }
 

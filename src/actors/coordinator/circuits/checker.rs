@@ -6,7 +6,7 @@ use super::programs::{UNLISTED, has_program, listed};
 use super::views::{details, has_r1cs};
 use super::{AddOptions, Step};
 use super::{CircuitError, CircuitService, UserCircuitView, big_endian, owner_of, paths};
-use crate::runtime::{Party, Usage};
+use crate::runtime::{QuotaOwner, Usage};
 use parking_lot::Mutex;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -51,21 +51,22 @@ impl CircuitService {
     /// The circuit's current version, with all that its plan needs.
     pub(super) async fn checker(
         &self,
-        party: Party,
+        quota_owner: QuotaOwner,
         id: &CircuitId,
     ) -> Result<Arc<Checker>, CircuitError> {
         let is_current = |checker: &Checker| {
             self.raft.with_ledger(|ledger| ledger.user_circuit(id) == Some(&checker.circuit))
         };
         let known = self.loaded.borrow().get(id).cloned();
-        if let Some(checker) = known.filter(|it| is_current(it) && self.suffices(it)) {
+        if let Some(checker) = known.filter(|checker| is_current(checker) && self.suffices(checker))
+        {
             checker.usage.note();
             return Ok(checker);
         }
         let view = match self.added(id) {
             Some(view) => view,
             // A built-in circuit is added when its first task comes.
-            None => match self.acting_for(party).store_built_in(id).await? {
+            None => match self.acting_for(quota_owner).store_built_in(id).await? {
                 Some(new) => match self.add(new, AddOptions::default(), Duration::MAX).await? {
                     Step::Done(view) => view,
                     Step::Running(_) => {
@@ -92,7 +93,7 @@ impl CircuitService {
         let Checker { circuit, details, size, calculator, .. } = checker;
         // A built-in generator takes forms of inputs that nothing else reads.
         if circuit.generator.is_some()
-            && calculator.as_ref().is_some_and(|it| it.input_field().is_none())
+            && calculator.as_ref().is_some_and(|calculator| calculator.input_field().is_none())
         {
             return Plan::Always;
         }
@@ -133,12 +134,15 @@ impl CircuitService {
         let may_be_built_in =
             size == Size::Small && circuit.generator.is_some() && details.layout.is_none();
         let usage = Usage::new(owner_of(&circuit.id), 0);
-        let (costs, calculator, r1cs) = (Mutex::default(), None, None);
+        let costs = Mutex::default();
+        let calculator = None;
+        let r1cs = None;
         let checker = Checker { circuit, usage, costs, details, size, calculator, r1cs, names };
         if self.suffices(&checker) && !may_be_built_in {
             return Ok(checker.measured());
         }
-        let (circuit, mut pins) = (&checker.circuit, Vec::new());
+        let circuit = &checker.circuit;
+        let mut pins = Vec::new();
         for file in circuit.files() {
             pins.push(self.blobs.peers().open(BlobId::file(file.digest)).await?);
         }
@@ -189,7 +193,8 @@ impl CircuitService {
 /// Binds inputs to this version of a circuit.
 pub(super) fn input_for(circuit: &UserCircuit, inputs: Vec<u8>) -> UserInput {
     let digest = |file: FileRef| file.digest;
-    let (generator, symbols) = (circuit.generator.map(digest), circuit.symbols.map(digest));
+    let generator = circuit.generator.map(digest);
+    let symbols = circuit.symbols.map(digest);
     UserInput { constraints: digest(circuit.constraints), generator, symbols, inputs }
 }
 
@@ -204,7 +209,7 @@ impl Checker {
         // The details are here in three forms.
         let own = constraints + 3 * self.circuit.details.len();
         let own = (own + self.names.as_ref().map_or(0, InputNames::bytes)) as u64;
-        let compiled = COMPILED_PER_BYTE * generator.map_or(0, |it| it.bytes);
+        let compiled = COMPILED_PER_BYTE * generator.map_or(0, |file| file.bytes);
         let graph = self.calculator.as_ref().map_or(0, WitnessCalculator::graph_bytes);
         let bytes = CHECKER_BYTES + compiled.max(graph) + own;
         Self { usage: Usage::new(owner_of(&self.circuit.id), bytes), ..self }
@@ -223,7 +228,7 @@ impl Checker {
         let opened = match self.size {
             Size::Small => WitnessCalculator::open(sources, key.as_ref(), CHECK_LIMITS),
             _ => WitnessCalculator::for_inputs(sources, key.as_ref(), CHECK_LIMITS)
-                .map(|it| (it, None)),
+                .map(|calculator| (calculator, None)),
         };
         let (calculator, r1cs) = opened.map_err(refused)?;
         Ok(Self { calculator: Some(calculator), r1cs, ..self })
@@ -270,6 +275,6 @@ impl Checker {
 
     /// Runs the generator, and tells only whether it has found a witness.
     pub(super) fn try_inputs(&self, inputs: &[u8]) -> bool {
-        self.calculator.as_ref().is_some_and(|it| it.witness(inputs).is_ok())
+        self.calculator.as_ref().is_some_and(|calculator| calculator.witness(inputs).is_ok())
     }
 }

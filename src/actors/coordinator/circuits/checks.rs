@@ -8,7 +8,7 @@ use super::checker::{CheckedInputs, Checker};
 use super::costs::SLOW;
 use super::plan::{Plan, USE_WORKERS};
 use super::{CircuitError, CircuitService};
-use crate::runtime::{JobError, Party, StopOnDrop};
+use crate::runtime::{JobError, QuotaOwner, StopOnDrop};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use zeroize::Zeroizing;
@@ -30,7 +30,7 @@ type SharedInputs = Arc<Zeroizing<Vec<u8>>>;
 
 #[derive(Clone, Copy)]
 pub(crate) struct WaitingClient {
-    pub(crate) party: Party,
+    pub(crate) quota_owner: QuotaOwner,
     pub(crate) key: Option<KeyId>,
     pub(crate) began: Instant,
     /// A batch would take as long again if it were refused for lack of time.
@@ -38,8 +38,8 @@ pub(crate) struct WaitingClient {
 }
 
 impl WaitingClient {
-    pub(crate) fn new(party: Party) -> Self {
-        Self { party, key: None, began: Instant::now(), is_batch: false }
+    pub(crate) fn new(quota_owner: QuotaOwner) -> Self {
+        Self { quota_owner, key: None, began: Instant::now(), is_batch: false }
     }
 }
 
@@ -63,14 +63,17 @@ impl CircuitService {
         id: &CircuitId,
         inputs: &SharedInputs,
     ) -> Result<(CheckedInputs, Duration), CircuitError> {
-        let checker = self.checker(client.party, id).await?;
+        let checker = self.checker(client.quota_owner, id).await?;
         self.require_known_inputs(&checker, inputs)?;
         let (checked, cpu_time) = match self.computed(client, &checker, inputs).await? {
             Some(computed) => computed,
             None => {
                 let has_program = self.has_program(&checker);
                 let check = move |inputs: &[u8]| checker.check(inputs, has_program, false);
-                (self.quickly(client.party, inputs, check).await?.map_err(refused)?, Duration::ZERO)
+                (
+                    self.quickly(client.quota_owner, inputs, check).await?.map_err(refused)?,
+                    Duration::ZERO,
+                )
             }
         };
         let choice = || self.raft.with_ledger(|ledger| self.requirements.check_inputs(ledger, id));
@@ -104,15 +107,18 @@ impl CircuitService {
             Plan::Brief => usual.max(end.saturating_sub(client.began.elapsed() + BRIEF_TIME)),
             _ => usual,
         };
-        let (service, own, inputs) = (self.clone(), Arc::clone(checker), Arc::clone(inputs));
-        let (queued, stop) = (Instant::now(), Stop::new());
+        let service = self.clone();
+        let own = Arc::clone(checker);
+        let inputs = Arc::clone(inputs);
+        let queued = Instant::now();
+        let stop = Stop::new();
         // The generator stops if the client leaves, or its time is over.
         let _unwanted = StopOnDrop(stop.clone());
         let compute = move || {
             service.pressure.note_wait(queued.elapsed());
             stoppable(move || stop.is_stopped(), || service.compute(&own, client.key, &inputs))
         };
-        let pool = self.checks.acting_for(client.party);
+        let pool = self.checks.acting_for(client.quota_owner);
         if !wait.is_zero() {
             let run = pool.run_soon(wait, compute);
             match tokio::time::timeout_at((client.began + end).into(), run).await {
@@ -160,14 +166,15 @@ impl CircuitService {
     /// Runs work whose time depends only on the size of the inputs. It waits for no witness.
     async fn quickly<T: Send + 'static>(
         &self,
-        party: Party,
+        quota_owner: QuotaOwner,
         inputs: &SharedInputs,
         work: impl FnOnce(&[u8]) -> T + Send + 'static,
     ) -> Result<T, JobError> {
         if inputs.len() <= QUICK_BYTES_MAX {
             return Ok(work(inputs));
         }
-        let (pool, inputs) = (self.pool.acting_for(party), Arc::clone(inputs));
+        let pool = self.pool.acting_for(quota_owner);
+        let inputs = Arc::clone(inputs);
         pool.run_soon(self.request_time / 3, move || work(&inputs)).await
     }
 
@@ -179,7 +186,7 @@ impl CircuitService {
         options: TaskOptions,
     ) -> Result<InputDigest, CircuitError> {
         let hash = move |inputs: &[u8]| InputDigest::of_inputs(inputs, &options);
-        Ok(self.quickly(client.party, inputs, hash).await?)
+        Ok(self.quickly(client.quota_owner, inputs, hash).await?)
     }
 }
 

@@ -102,7 +102,8 @@ mod tests {
 
     #[test]
     fn most_callers_must_usually_be_slow() {
-        let (mut costs, key) = (Costs::default(), |number| Some(KeyId(number)));
+        let mut costs = Costs::default();
+        let key = |number| Some(KeyId(number));
         for quick in [1, 1, 2] {
             assert_eq!(costs.note(key(quick), false), None);
         }

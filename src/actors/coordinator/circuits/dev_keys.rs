@@ -17,7 +17,8 @@ impl CircuitService {
         if new.zkey.is_some() || is_asked {
             return Ok(());
         }
-        let (name, known) = (new.id.name(), self.added(&new.id));
+        let name = new.id.name();
+        let known = self.added(&new.id);
         let has_files = known.as_ref().is_some_and(|known| files_of(&known.circuit) == *new);
         let origin = known.and_then(|known| known.key).map(|key| key.key_origin);
         let better = origin.filter(|origin| &**origin != KeyOrigin::Dev.as_str());

@@ -38,7 +38,7 @@ impl CircuitFile {
 }
 
 /// A piece of a file.
-pub struct Piece {
+pub struct Chunk {
     pub bytes: Vec<u8>,
     /// The size of the whole file.
     pub total: u64,
@@ -64,11 +64,11 @@ impl Exported {
         }))
     }
 
-    fn piece(&self, wanted: CircuitFile, offset: u64) -> Option<Piece> {
+    fn chunk(&self, wanted: CircuitFile, offset: u64) -> Option<Chunk> {
         let (_, content, digest) = self.0.iter().find(|(kind, ..)| *kind == wanted)?;
         let rest = usize::try_from(offset).ok().and_then(|offset| content.get(offset..));
         let bytes = rest.unwrap_or_default().iter().take(DOWNLOAD_BYTES_MAX).copied().collect();
-        Some(Piece { bytes, total: content.len() as u64, digest: *digest })
+        Some(Chunk { bytes, total: content.len() as u64, digest: *digest })
     }
 }
 
@@ -88,19 +88,19 @@ impl CircuitService {
         kind: CircuitFile,
         offset: u64,
     ) -> Result<(Vec<u8>, u64), CircuitError> {
-        self.read_piece(id, kind, offset).await.map(|piece| (piece.bytes, piece.total))
+        self.read_chunk(id, kind, offset).await.map(|chunk| (chunk.bytes, chunk.total))
     }
 
-    pub async fn read_piece(
+    pub async fn read_chunk(
         &self,
         id: &CircuitId,
         kind: CircuitFile,
         offset: u64,
-    ) -> Result<Piece, CircuitError> {
+    ) -> Result<Chunk, CircuitError> {
         let missing = || CircuitError::NoFile { circuit: id.clone(), kind: kind.as_str() };
         let Some(view) = self.added(id) else {
             let built_in = exported_by(id).ok_or_else(|| CircuitError::Unknown(id.clone()))?;
-            return self.exported(built_in).await?.piece(kind, offset).ok_or_else(missing);
+            return self.exported(built_in).await?.chunk(kind, offset).ok_or_else(missing);
         };
         let digest = match kind {
             CircuitFile::Constraints => has_r1cs(&view.circuit, view.key.as_ref())
@@ -111,11 +111,12 @@ impl CircuitService {
         };
         let digest = digest.ok_or_else(missing)?;
         // A download comes in many pieces. The first one checks the file.
-        let (peers, blob) = (self.blobs.peers(), BlobId::file(digest));
+        let peers = self.blobs.peers();
+        let blob = BlobId::file(digest);
         let _pin = if offset == 0 { peers.open(blob).await } else { peers.obtain(blob).await }?;
         let files = self.files.clone();
         let read = move || files.read(&digest, offset, DOWNLOAD_BYTES_MAX);
         let (bytes, total) = self.pool.run(read).await??;
-        Ok(Piece { bytes, total, digest })
+        Ok(Chunk { bytes, total, digest })
     }
 }

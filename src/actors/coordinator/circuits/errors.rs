@@ -47,7 +47,7 @@ pub enum CircuitError {
     System(String),
     /// *Refused*: the file does not fit on the disks.
     #[error("{0}")]
-    NoRoom(String),
+    NoSpace(String),
     /// *Unavailable*: the tenant has its share of a queue, or the node is overloaded. Another
     /// coordinator would not help.
     #[error("{0}; repeat the request")]
@@ -137,7 +137,7 @@ impl CircuitError {
             Self::OutcomeUnknown(text) => Self::OutcomeUnknown(text.clone()),
             Self::System(text) => Self::System(text.clone()),
             Self::KeyNotAccepted(text) => Self::KeyNotAccepted(text.clone()),
-            Self::NoRoom(text) => Self::NoRoom(text.clone()),
+            Self::NoSpace(text) => Self::NoSpace(text.clone()),
             Self::Overloaded(text) => Self::Overloaded(text.clone()),
         }
     }

@@ -12,7 +12,7 @@ use zkpnet_ledger::{
     BlobId, CheckedKey, Circuit, Command, Digest, FileRef, KeyChange, KeyReport, PutCircuit,
     UserCircuit,
 };
-use zkpnet_proof::circom::{self, Details, Inspection, LoadError, Sources, Standing};
+use zkpnet_proof::circom::{self, Details, Inspection, KeyTrust, LoadError, Sources};
 use zkpnet_store::{FileError, Holding, Store};
 use zkpnet_witness::CodeCache;
 
@@ -101,9 +101,9 @@ pub(super) fn inspect(
     }
     details.description.only_for_bn254 = bn254_parts.names();
     circuit.memory_bytes = memory_bytes;
-    let report = key.as_ref().map(|(_, standing)| report_of(standing)).unwrap_or_default();
-    let key = new.zkey.zip(key).map(|(digest, (verifier, standing))| {
-        registration(&new.id, new.r1cs, digest, &verifier, standing.origin)
+    let report = key.as_ref().map(|(_, trust)| report_of(trust)).unwrap_or_default();
+    let key = new.zkey.zip(key).map(|(digest, (verifier, trust))| {
+        registration(&new.id, new.r1cs, digest, &verifier, trust.origin)
     });
     Ok(Inspected { circuit, details, key, report })
 }
@@ -112,7 +112,7 @@ pub(super) fn require_memory_to_check(key: &Path) -> Result<(), LoadError> {
     memory().map_or(Ok(()), |memory| circom::require_memory_to_check(key, memory.free_bytes))
 }
 
-pub(super) fn report_of(Standing { remark, is_prepared, .. }: &Standing) -> KeyReport {
+pub(super) fn report_of(KeyTrust { remark, is_prepared, .. }: &KeyTrust) -> KeyReport {
     KeyReport { is_prepared: *is_prepared, remark: remark.as_deref().map(Box::from) }
 }
 

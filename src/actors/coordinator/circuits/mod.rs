@@ -34,14 +34,16 @@ mod views;
 
 pub use self::additions::{AddOptions, AddPhase, AddProgress, NewKey, Step};
 pub(crate) use self::checks::WaitingClient;
+pub use self::downloads::Chunk;
 pub use self::downloads::CircuitFile;
-pub use self::downloads::Piece;
 pub use self::errors::CircuitError;
 pub use self::history::{HistoryEntry, Obstacle};
 pub(crate) use self::outputs::{hide_unproven_outputs, outputs_of};
 pub use self::plan::Checking;
 pub(crate) use self::plan::{USE_WORKERS, is_witness_checked};
-pub use self::preparations::{PreparationCall, PreparationNews, PreparationReply, PreparationView};
+pub use self::preparations::{
+    PreparationCall, PreparationReply, PreparationUpdate, PreparationView,
+};
 pub(crate) use self::programs::{
     check_listed, excuse_for_other_signals, needs_input_list, replaces_generator,
 };
@@ -56,7 +58,7 @@ pub use self::limits::CircuitLimits;
 use super::files::{Blobs, Peers};
 use super::raft_node::{RaftNodeHandle, leading_term};
 use super::requirements::Requirements;
-use crate::runtime::{Address, CpuPool, Party, SupervisorHandle};
+use crate::runtime::{Address, CpuPool, QuotaOwner, SupervisorHandle};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -145,9 +147,10 @@ impl CircuitService {
     }
 
     /// The same service, whose jobs count against this party's share of the threads.
-    pub fn acting_for(&self, party: Party) -> Self {
-        let (pool, checks) = (self.pool.acting_for(party), self.checks.acting_for(party));
-        Self { blobs: self.blobs.acting_for(party), pool, checks, ..self.clone() }
+    pub fn acting_for(&self, quota_owner: QuotaOwner) -> Self {
+        let pool = self.pool.acting_for(quota_owner);
+        let checks = self.checks.acting_for(quota_owner);
+        Self { blobs: self.blobs.acting_for(quota_owner), pool, checks, ..self.clone() }
     }
 
     /// Stops the actor and its additions. The supervisor must have retired.
@@ -222,9 +225,9 @@ impl CircuitService {
 }
 
 /// The party that work on a circuit counts for. Built-in circuits serve all tenants.
-pub fn owner_of(id: &CircuitId) -> Party {
+pub fn owner_of(id: &CircuitId) -> QuotaOwner {
     let is_shared = catalog::find(id.as_str()).is_some() || built_in_with(id).is_some();
-    if is_shared { Party::Node } else { Party::Tenant(id.tenant()) }
+    if is_shared { QuotaOwner::Node } else { QuotaOwner::Tenant(id.tenant()) }
 }
 
 /// The ledger has field elements as big-endian numbers, and circom as little-endian ones.

@@ -4,7 +4,7 @@ use super::CircuitService;
 use super::checker::Checker;
 use super::costs::{Next, SLOW};
 use super::plan::Plan;
-use crate::runtime::Party;
+use crate::runtime::QuotaOwner;
 use serde_json::Value;
 use std::sync::Arc;
 use zkpnet_ledger::{CircuitField, Command, KeyId};
@@ -33,9 +33,11 @@ impl CircuitService {
     /// Runs the generator with inputs of the same shape, whose values are all equal.
     fn probe(&self, checker: Arc<Checker>, inputs: &[u8]) {
         let Ok(shape) = serde_json::from_slice::<Value>(inputs) else { return };
-        let (service, all) = (self.clone(), ["1", "0"].map(|it| filled(&shape, it).to_string()));
+        let service = self.clone();
+        let all = ["1", "0"].map(|digit| filled(&shape, digit).to_string());
         let probe = move || {
-            let mut runs = all.iter().map(|it| metered(SLOW, || checker.try_inputs(it.as_bytes())));
+            let mut runs =
+                all.iter().map(|inputs| metered(SLOW, || checker.try_inputs(inputs.as_bytes())));
             // An early assertion says nothing about the cost.
             let telling = runs.find(|(has_witness, cpu_time)| *has_witness || *cpu_time >= SLOW);
             let mut costs = checker.costs.lock();
@@ -46,15 +48,16 @@ impl CircuitService {
             }
         };
         // It must not wait behind the checks that it may spare. Without it, the circuit stays.
-        let _ = self.checks.acting_for(Party::Node).queue(probe);
+        let _ = self.checks.acting_for(QuotaOwner::Node).queue(probe);
     }
 
     fn move_to_workers(&self, checker: &Checker) {
-        let (circuit, files) = (checker.circuit.id.clone(), checker.circuit.fingerprint());
+        let circuit = checker.circuit.id.clone();
+        let files = checker.circuit.fingerprint();
         let command = Command::SetCircuitField(circuit.clone(), CircuitField::Costly(files));
         // If this fails, the next slow witnesses lead here again.
         let report = move |decided: Result<crate::coordinator::raft_node::Decided, _>| {
-            if decided.is_ok_and(|it| it.reply.is_ok()) {
+            if decided.is_ok_and(|decided| decided.reply.is_ok()) {
                 tracing::warn!(%circuit, "the circuit's witnesses are slow, so only workers compute them");
             }
         };
@@ -64,9 +67,9 @@ impl CircuitService {
 
 fn filled(shape: &Value, value: &str) -> Value {
     match shape {
-        Value::Array(items) => items.iter().map(|it| filled(it, value)).collect(),
+        Value::Array(items) => items.iter().map(|item| filled(item, value)).collect(),
         Value::Object(fields) => Value::Object(
-            fields.iter().map(|(name, it)| (name.clone(), filled(it, value))).collect(),
+            fields.iter().map(|(name, item)| (name.clone(), filled(item, value))).collect(),
         ),
         _ => value.into(),
     }

@@ -4,7 +4,7 @@
 use super::programs::replaces_generator;
 use super::views::{details, has_r1cs};
 use super::{CircuitError, CircuitService, owner_of};
-use crate::runtime::Party;
+use crate::runtime::QuotaOwner;
 use std::time::Duration;
 use zkpnet_ledger::{
     CheckInputs, Checked, Circuit, CircuitField, CircuitId, Command, Ledger, Task, UserCircuit,
@@ -84,7 +84,7 @@ impl CircuitService {
         // Without both, only the generator can find the public inputs.
         let has_form = details.layout.is_some() || details.description.schema.is_some();
         let has_choice =
-            owner_of(&circuit.id) != Party::Node && (has_form || circuit.generator.is_none());
+            owner_of(&circuit.id) != QuotaOwner::Node && (has_form || circuit.generator.is_none());
         match (size, self.requirements.check_inputs(ledger, &circuit.id)) {
             (Size::Small | Size::Medium, CheckInputs::Coordinator) => Plan::Always,
             (Size::Small, _) if !has_choice => Plan::Always,
@@ -189,7 +189,7 @@ pub(crate) fn is_witness_checked(ledger: &Ledger, task: &Task, worker: &WorkerId
     !task.circuit.conventions().has_files
         || ledger.circuit_of(task).is_some_and(|circuit| {
             let key = ledger.key_of(task);
-            let is_small = |it: Details| Size::of(circuit, key, &it) == Size::Small;
+            let is_small = |details: Details| Size::of(circuit, key, &details) == Size::Small;
             has_r1cs(circuit, key) && details(circuit).is_some_and(is_small)
         })
 }

@@ -28,7 +28,7 @@ fn capability(ledger: &Ledger, circuit: &UserCircuit) -> Option<CircuitId> {
 }
 
 pub(super) fn has_program(ledger: &Ledger, circuit: &UserCircuit) -> bool {
-    capability(ledger, circuit).is_some_and(|it| ledger.knows_program(&it))
+    capability(ledger, circuit).is_some_and(|program| ledger.knows_program(&program))
 }
 
 /// Whether the worker runs a program in place of the task's `.wasm`. Sound ones disagree on some
@@ -36,7 +36,10 @@ pub(super) fn has_program(ledger: &Ledger, circuit: &UserCircuit) -> bool {
 pub(crate) fn replaces_generator(ledger: &Ledger, task: &Task, worker: &WorkerId) -> bool {
     let circuit = ledger.circuit_of(task).filter(|circuit| circuit.generator.is_some());
     let program = circuit.and_then(|circuit| capability(ledger, circuit));
-    ledger.worker(worker).zip(program).is_some_and(|(it, program)| it.circuits.contains(&program))
+    ledger
+        .worker(worker)
+        .zip(program)
+        .is_some_and(|(record, program)| record.circuits.contains(&program))
 }
 
 /// Why a proof may lack the task's public signals without a fault of the worker, which could not

@@ -45,7 +45,8 @@ impl CircuitService {
             return Err(CircuitError::Invalid { field: "ptau", reason });
         }
         let zkey = FileRef { digest: key.proving_key, bytes: key_bytes(&circuit) };
-        let (uploaded, stored) = ([("ptau", *ptau)], [circuit.constraints, zkey]);
+        let uploaded = [("ptau", *ptau)];
+        let stored = [circuit.constraints, zkey];
         let ptau = ptau.map(|ptau| self.files.path(&ptau));
         let checked = self.checked(id, &uploaded, &stored, job, move |files, progress, stop| {
             let sources = paths(files, &circuit, Some(zkey.digest)).0;
@@ -53,12 +54,13 @@ impl CircuitService {
             require_memory_to_check(&path)?;
             Ok(circom::recheck(&sources, &path, ptau.as_deref(), progress, stop)?)
         });
-        let (standing, pins) = checked.await?;
-        let (mut origin, mut report) = (standing.origin, report_of(&standing));
+        let (trust, pins) = checked.await?;
+        let mut origin = trust.origin;
+        let mut report = report_of(&trust);
         let earlier = self.raft.with_ledger(|ledger| ledger.key_report(&key).cloned());
         // The key has passed this check with another file, so the fault is in this one.
-        if !standing.has_repeated_secret
-            && let (Some(reason), Some(_)) = (standing.remark, &earlier)
+        if !trust.has_repeated_secret
+            && let (Some(reason), Some(_)) = (trust.remark, &earlier)
             && has_origin(KeyOrigin::Ceremony)
         {
             return Err(CircuitError::Invalid { field: "ptau", reason });

@@ -27,8 +27,9 @@ impl ExpectedWitness {
         let details = details(circuit).ok_or_else(|| CircuitError::Unknown(circuit.id.clone()))?;
         let scan = WitnessScan::new(&details, bytes).map_err(wrong_witness)?;
         let is_small = |details: &Details| Size::of(circuit, key.as_ref(), details) == Size::Small;
-        let plan =
-            || service.raft.with_ledger(|it| service.plan(it, circuit, &details, Size::Small));
+        let plan = || {
+            service.raft.with_ledger(|ledger| service.plan(ledger, circuit, &details, Size::Small))
+        };
         let needs_full_check =
             has_r1cs(circuit, key.as_ref()) && is_small(&details) && plan() != Plan::Form;
         // This bounds the witness of a small circuit whose number of wires is not stored.

@@ -13,7 +13,7 @@ const STORED: &str = "tests/fixtures/circuit-details-5.txt";
 fn stored_details_of_every_version_are_read() {
     let folder = zkpnet_test_support::repository().join("tests/fixtures/circom/bn128/age_check");
     let [r1cs, wasm, sym] =
-        ["circuit.r1cs", "own.wasm", "circuit.sym"].map(|it| Some(folder.join(it).into()));
+        ["circuit.r1cs", "own.wasm", "circuit.sym"].map(|name| Some(folder.join(name).into()));
     let opened = WitnessCalculator::open(
         Sources { r1cs, wasm, sym, compiled: None },
         None,

@@ -40,19 +40,20 @@ impl CircuitService {
         digest: Digest,
         offset: u64,
         total: u64,
-        piece: Vec<u8>,
+        chunk: Vec<u8>,
     ) -> Result<Progress, CircuitError> {
         self.require_leader().await?;
         // Clients have learned that an error about `digest` can pass. This one cannot.
         self.check_size("body", total)?;
-        check_form(offset, total, &piece)?;
-        let (id, peers) = (BlobId::file(digest), self.blobs.peers());
+        check_form(offset, total, &chunk)?;
+        let id = BlobId::file(digest);
+        let peers = self.blobs.peers();
         let _pin = self.files.pin(id.digest);
         let bytes = match self.uploaded(tenant, id.digest).await? {
             Some(bytes) => bytes,
             None => {
                 self.admit(staging(Purpose::Upload, tenant, id.digest, total), offset).await?;
-                let write = move |store: &Store| store.receive(id, tenant, offset, total, &piece);
+                let write = move |store: &Store| store.receive(id, tenant, offset, total, &chunk);
                 match peers.with_store(write).await? {
                     Ok(Progress::Complete(bytes)) => bytes,
                     Ok(partial) => return Ok(partial),
@@ -86,7 +87,7 @@ impl CircuitService {
             zkpnet_ledger::Rejection::LimitReached { limit, .. }
                 if (1..upload.bytes).contains(&limit) =>
             {
-                CircuitError::NoRoom(format!(
+                CircuitError::NoSpace(format!(
                     "the file has {} bytes, and this tenant may store {limit} in all",
                     upload.bytes
                 ))
@@ -95,13 +96,14 @@ impl CircuitService {
         })?;
         // An upload that has begun has reserved its room.
         if self.files.received(upload.key.digest, upload.key.tenant) == 0 {
-            let make_room = move |store: &Store| store.make_room_for_upload(upload.bytes);
-            if let Err(error) = self.blobs.peers().with_store(make_room).await? {
+            let make_space = move |store: &Store| store.make_space_for_upload(upload.bytes);
+            if let Err(error) = self.blobs.peers().with_store(make_space).await? {
                 return Err(self.refuse(upload.key.tenant, upload.key.digest, error).await);
             }
         }
-        let room = self.blobs.peers().check_room(BlobId::file(upload.key.digest), upload.bytes);
-        room.await.map_err(|error| CircuitError::NoRoom(error.to_string()))?;
+        let capacity =
+            self.blobs.peers().check_capacity(BlobId::file(upload.key.digest), upload.bytes);
+        capacity.await.map_err(|error| CircuitError::NoSpace(error.to_string()))?;
         Ok(self.blobs.stage(upload).await?)
     }
 
@@ -111,7 +113,7 @@ impl CircuitService {
             self.blobs.release(staging(Purpose::Upload, tenant, digest, 0).key).await;
         }
         match error {
-            FileError::NoRoom { .. } => CircuitError::NoRoom(format!("on the leader, {error}")),
+            FileError::NoSpace { .. } => CircuitError::NoSpace(format!("on the leader, {error}")),
             error => error.into(),
         }
     }
@@ -179,13 +181,13 @@ impl CircuitService {
     }
 }
 
-fn check_form(offset: u64, total: u64, piece: &[u8]) -> Result<(), CircuitError> {
-    if total == 0 || offset.saturating_add(piece.len() as u64) > total {
+fn check_form(offset: u64, total: u64, chunk: &[u8]) -> Result<(), CircuitError> {
+    if total == 0 || offset.saturating_add(chunk.len() as u64) > total {
         return Err(FileError::Size(total).into());
     }
     if offset == 0
-        && !piece.is_empty()
-        && (InputFile::may_begin_with(piece) || Store::may_be_claim(piece))
+        && !chunk.is_empty()
+        && (InputFile::may_begin_with(chunk) || Store::may_be_claim(chunk))
     {
         // The migration of an old folder tells the service's files by their first bytes.
         let reason = "has the form of a file that only the service writes".to_owned();

@@ -36,8 +36,8 @@ impl CircuitService {
     /// A circuit that a user added, or a built-in one.
     #[must_use]
     pub fn find(&self, id: &CircuitId) -> Option<UserCircuitView> {
-        let is_it = |built_in: &&UserCircuitView| built_in.circuit.id == *id;
-        self.added(id).or_else(|| built_in_views().iter().find(is_it).cloned())
+        let is_wanted = |built_in: &&UserCircuitView| built_in.circuit.id == *id;
+        self.added(id).or_else(|| built_in_views().iter().find(is_wanted).cloned())
     }
 
     /// Whether [`Self::find`] would find the circuit.
@@ -104,7 +104,7 @@ pub fn is_visible(tenant: TenantId, id: &CircuitId) -> bool {
 
 /// About the size of the key that is made for a circuit, and not less.
 pub(crate) fn key_bytes(circuit: &UserCircuit) -> u64 {
-    let known = details(circuit).and_then(|it| it.key_bytes(circuit.constraints.bytes));
+    let known = details(circuit).and_then(|details| details.key_bytes(circuit.constraints.bytes));
     // A key takes at most about half of the memory that a worker needs for it.
     known.unwrap_or(circuit.memory_bytes / 2)
 }

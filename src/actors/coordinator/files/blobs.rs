@@ -4,15 +4,15 @@
 use super::errors::{BlobError, SpreadError};
 use super::peers::Peers;
 use crate::coordinator::raft_node::RaftNodeHandle;
-use crate::runtime::Party;
+use crate::runtime::QuotaOwner;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use zkpnet_failpoints::{Failpoint, is_failpoint_enabled};
 use zkpnet_ledger::{
     BlobCommand, BlobId, Command, Digest, InputBytes, Purpose, Rejection, StagedKey, Staging,
     TaskId, TenantId,
 };
-use zkpnet_planted::{Failpoint, is_failpoint_enabled};
 use zkpnet_sealing::DataKey;
 use zkpnet_store::{Draft, Pin};
 
@@ -67,7 +67,8 @@ impl Drop for StagedInput {
 impl Blobs {
     #[must_use]
     pub fn new(raft: RaftNodeHandle, peers: Peers) -> Self {
-        let (data_key, hidden) = (None, Arc::default());
+        let data_key = None;
+        let hidden = Arc::default();
         Self { raft, peers, data_key, hidden, tenant_input_bytes_max: u64::MAX }
     }
 
@@ -77,8 +78,8 @@ impl Blobs {
     }
 
     /// See [`Peers::acting_for`].
-    pub(crate) fn acting_for(&self, party: Party) -> Self {
-        Self { peers: self.peers.acting_for(party), ..self.clone() }
+    pub(crate) fn acting_for(&self, quota_owner: QuotaOwner) -> Self {
+        Self { peers: self.peers.acting_for(quota_owner), ..self.clone() }
     }
 
     pub const fn peers(&self) -> &Peers {
@@ -93,7 +94,8 @@ impl Blobs {
 
     /// Makes the ledger keep a blob for a limited time. Staging it again renews that time.
     pub(crate) async fn stage(&self, blob: Staging) -> Result<(), BlobError> {
-        let (tenant_input_bytes_max, at) = (self.tenant_input_bytes_max, self.raft.now());
+        let tenant_input_bytes_max = self.tenant_input_bytes_max;
+        let at = self.raft.now();
         self.propose(BlobCommand::Stage { blob, tenant_input_bytes_max, at }).await
     }
 
@@ -131,7 +133,7 @@ impl Blobs {
         }
         self.raft.with_ledger(|ledger| {
             ledger.check_staging(&blob, self.tenant_input_bytes_max)?;
-            ledger.check_room(tenant, 1, more)
+            ledger.check_capacity(tenant, 1, more)
         })
     }
 
@@ -145,7 +147,7 @@ impl Blobs {
         let (digest, bytes) = draft.written();
         let blob = Staging { is_streamed, ..staging(Purpose::Input, tenant, digest, bytes) };
         let staged = self.staged_input(blob);
-        let pool = self.peers.pool().acting_for(Party::Tenant(tenant));
+        let pool = self.peers.pool().acting_for(QuotaOwner::Tenant(tenant));
         // The pin protects this node's copy, so its fsync need not wait for that of the log.
         let finish = pool.run(move || draft.finish());
         let (finished, decided) = tokio::join!(finish, self.stage(blob));
@@ -170,7 +172,7 @@ impl Blobs {
         let blob = Staging { key: StagedKey { purpose: Purpose::Input, ..failed.key }, ..failed };
         let staged = self.staged_input(blob);
         self.stage(blob).await?;
-        self.peers.acting_for(Party::Tenant(tenant)).open(BlobId::file(digest)).await?;
+        self.peers.acting_for(QuotaOwner::Tenant(tenant)).open(BlobId::file(digest)).await?;
         self.replicate_input(blob).await?;
         Ok(Some(staged))
     }

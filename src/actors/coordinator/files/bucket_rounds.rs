@@ -44,12 +44,14 @@ impl LeaderState {
 impl Blobs {
     /// Runs until it is dropped.
     pub(super) async fn make_rounds(&self, link: &BucketLink) {
-        let (mut leader_state, mut hindrance) = (None::<LeaderState>, None);
+        let mut leader_state = None::<LeaderState>;
+        let mut blocker = None;
         let situation = || (link.home(), leading_term(&self.raft.leadership()));
         loop {
             let (home, term) = situation();
             leader_state = term.map(|term| {
-                let same = leader_state.take().filter(|it| it.term == term && home == Home::Bucket);
+                let same =
+                    leader_state.take().filter(|state| state.term == term && home == Home::Bucket);
                 same.unwrap_or_else(|| LeaderState::begin(term))
             });
             if term.is_none() || home != Home::Bucket {
@@ -61,16 +63,16 @@ impl Blobs {
                 Home::Unknown => None,
             };
             let failure = failure.map(|error| error.to_string());
-            if let Some(error) =
-                failure.as_ref().filter(|_| failure != hindrance && !link.is_down())
+            if let Some(error) = failure.as_ref().filter(|_| failure != blocker && !link.is_down())
             {
                 tracing::info!(error, "the bucket is not compared with the ledger now");
             }
-            hindrance = failure;
-            let (ended, pause) = (Instant::now(), link.parts.round_pause());
+            blocker = failure;
+            let ended = Instant::now();
+            let pause = link.parts.round_pause();
             loop {
                 tokio::time::sleep(pause.min(PAUSE_SHORT)).await;
-                let is_calm = home == Home::Bucket && hindrance.is_none() && !link.is_down();
+                let is_calm = home == Home::Bucket && blocker.is_none() && !link.is_down();
                 if !is_calm || ended.elapsed() >= pause || situation() != (Home::Bucket, term) {
                     break;
                 }
@@ -97,7 +99,8 @@ impl Blobs {
             let knowledge = link.knowledge();
             if knowledge.is_alone { knowledge.trusted() } else { BTreeMap::new() }
         };
-        let (bytes_max, idle) = (link.parts.cache_bytes_max, link.parts.round_pause());
+        let bytes_max = link.parts.cache_bytes_max;
+        let idle = link.parts.round_pause();
         let trim = self.peers.with_store(move |store| store.trim_copies(copies, bytes_max, idle));
         trim.await??;
         match leader_state {
@@ -152,7 +155,7 @@ impl Blobs {
         let earlier = std::mem::take(&mut leader_state.released);
         let since = |digest| (digest, earlier.get(&digest).copied().unwrap_or_else(Instant::now));
         leader_state.released =
-            listed.into_iter().filter(|it| !needed.contains(it)).map(since).collect();
+            listed.into_iter().filter(|digest| !needed.contains(digest)).map(since).collect();
         let due = leader_state
             .released
             .iter()
@@ -171,7 +174,7 @@ impl Blobs {
                 return Ok(());
             }
             let gone: Vec<Digest> =
-                some.iter().copied().filter(|it| !needed.contains(it)).collect();
+                some.iter().copied().filter(|digest| !needed.contains(digest)).collect();
             link.knowledge().note_deleted(&gone);
             leader_state.old_versions.are_erased = false;
             // A bucket that refuses deletions still works, so this does not count as an outage.

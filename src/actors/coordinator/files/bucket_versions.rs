@@ -59,7 +59,9 @@ impl OldVersions {
             Err(error) => return Err((NO_LISTING, error)),
         };
         self.others.retain(|digest| deleted.remains.contains_key(digest));
-        deleted.remains.retain(|it, _| !needed.contains(it) && !self.others.contains(it));
+        deleted
+            .remains
+            .retain(|digest, _| !needed.contains(digest) && !self.others.contains(digest));
         let erasures = deleted.remains.into_iter().map(|(digest, remains)| async move {
             let is_input = |head: &[u8]| InputFile::task_of(head).is_some();
             let is_erased = prefix.erase(digest, remains, is_input).await?;

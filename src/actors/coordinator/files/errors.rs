@@ -110,7 +110,7 @@ impl BlobError {
     /// Whether this node's disk has no room. Asking another member does not help then.
     pub(crate) fn is_disk_full(&self) -> bool {
         match self {
-            Self::File(FileError::NoRoom { .. }) => true,
+            Self::File(FileError::NoSpace { .. }) => true,
             Self::File(FileError::Io { source, .. }) => {
                 matches!(source.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded)
             }
@@ -131,7 +131,7 @@ impl BlobError {
 /// Too many other voters lack the room for a blob.
 #[derive(Debug, thiserror::Error)]
 #[error("on another coordinator, {0}")]
-pub(crate) struct NoRoomElsewhere(pub(super) BlobError);
+pub(crate) struct NoSpaceElsewhere(pub(super) BlobError);
 
 #[cfg(test)]
 mod tests {

@@ -33,7 +33,9 @@ pub(super) struct FilesAtStart(Option<Arc<BTreeSet<Digest>>>);
 
 impl FilesAtStart {
     fn from_store(store: &Store) -> Self {
-        let digests = |it: Listing| it.entries.iter().filter_map(|it| it.name.digest()).collect();
+        let digests = |listing: Listing| {
+            listing.entries.iter().filter_map(|entry| entry.name.digest()).collect()
+        };
         Self(store.list().ok().map(digests).map(Arc::new))
     }
 
@@ -92,7 +94,8 @@ impl Blobs {
             tasks.map(|task| (task.id, (task.tenant, purpose(task)))).collect()
         });
         self.hidden.lock().retain(|task, _| tasks.contains_key(task));
-        let (mut inputs, mut first_error) = (Vec::new(), None);
+        let mut inputs = Vec::new();
+        let mut first_error = None;
         for (task, (tenant, purpose)) in tasks {
             let known = self.hidden.lock().get(&task).copied();
             let found = match known {
@@ -170,16 +173,21 @@ impl Blobs {
         for inputs in inputs.chunks(NOTES_MAX) {
             note(inputs.to_vec(), Vec::new(), Vec::new()).await?;
         }
-        let (needed, mut keys) = (self.needed().await?, Vec::new());
-        for key in needed.values().filter(|it| it.bytes.is_none() && it.id.kind == BlobKind::File) {
-            keys.extend(self.peers.size_of(key.id.digest).await.map(|it| (key.id.digest, it)));
+        let needed = self.needed().await?;
+        let mut keys = Vec::new();
+        for key in
+            needed.values().filter(|blob| blob.bytes.is_none() && blob.id.kind == BlobKind::File)
+        {
+            keys.extend(
+                self.peers.size_of(key.id.digest).await.map(|bytes| (key.id.digest, bytes)),
+            );
         }
         for keys in keys.chunks(NOTES_MAX) {
             note(Vec::new(), keys.to_vec(), Vec::new()).await?;
         }
-        let found = self
-            .peers
-            .with_store(move |store| unnamed(store, &inherited, |it| needed.contains_key(it)));
+        let found = self.peers.with_store(move |store| {
+            unnamed(store, &inherited, |digest| needed.contains_key(digest))
+        });
         let mut found = found.await??;
         let files: Vec<Digest> = found.iter().map(|blob| blob.key.digest).collect();
         let ended = self.inputs_of_ended_tasks(files).await?;
@@ -202,7 +210,11 @@ impl Blobs {
         let inputs = self.tasks_of_inputs(files).await?;
         Ok(self.raft.with_ledger(|ledger| {
             let has_ended = |task| ledger.task(task).is_some_and(|task| !is_needed(ledger, task));
-            inputs.into_iter().filter(|(_, task)| has_ended(*task)).map(|(it, _)| it).collect()
+            inputs
+                .into_iter()
+                .filter(|(_, task)| has_ended(*task))
+                .map(|(digest, _)| digest)
+                .collect()
         }))
     }
 
@@ -212,7 +224,7 @@ impl Blobs {
         files: Vec<Digest>,
     ) -> Result<BTreeSet<Digest>, BlobError> {
         let read_heads = move |store: &Store| {
-            files.into_iter().filter(|it| is_input_or_points(store, *it)).collect()
+            files.into_iter().filter(|digest| is_input_or_points(store, *digest)).collect()
         };
         self.peers.with_store(read_heads).await.map_err(BlobError::from)
     }
@@ -298,7 +310,11 @@ mod tests {
         let inherited = FilesAtStart::from_store(&store);
         let [input, points, upload] = put_each_kind(2);
         let kept = |inherited: &FilesAtStart| -> BTreeSet<Digest> {
-            unnamed(&store, inherited, |_| false).unwrap().iter().map(|it| it.key.digest).collect()
+            unnamed(&store, inherited, |_| false)
+                .unwrap()
+                .iter()
+                .map(|blob| blob.key.digest)
+                .collect()
         };
         assert_eq!(kept(&inherited), old.into_iter().chain([upload]).collect());
         assert!(kept(&FilesAtStart::default()).is_superset(&[input, points].into()));

@@ -30,7 +30,9 @@ impl Blobs {
         for some in blobs.chunks(BLOBS_AT_ONCE) {
             let digests: BTreeSet<Digest> = some.iter().map(|blob| blob.id.digest).collect();
             let affected = || -> Vec<TaskId> {
-                self.raft.with_ledger(|it| it.tasks_needing(&digests).map(|(id, _)| id).collect())
+                self.raft.with_ledger(|ledger| {
+                    ledger.tasks_needing(&digests).map(|(id, _)| id).collect()
+                })
             };
             let mut open = affected();
             for _ in 0..COMMANDS_MAX {
@@ -51,8 +53,9 @@ impl Blobs {
         let Some(cluster) = self.raft.cluster_id().map(|id| id.to_string()) else { return Ok(()) };
         let listed = self.peers.with_store(move |store| store.listed_as_lost(&cluster)).await;
         let Some(listed) = listed?? else { return Ok(()) };
-        let mut blobs =
-            self.raft.with_ledger(|ledger| UsedBlob::among(ledger, |it| listed.contains(&it)));
+        let mut blobs = self
+            .raft
+            .with_ledger(|ledger| UsedBlob::among(ledger, |digest| listed.contains(&digest)));
         for blob in &blobs {
             // This fetches a copy if a member has one. The store decides below.
             let _ = self.peers.open(blob.id).await;

@@ -12,27 +12,27 @@ mod bucket;
 mod bucket_repair;
 mod bucket_rounds;
 mod bucket_versions;
-mod census;
 mod errors;
 mod keyed_mutex;
 mod legacy;
 mod loss;
 mod peers;
+mod reconciliation;
+mod replica_report;
 mod scrub;
-mod survey;
 
 pub use self::blobs::Blobs;
 pub(crate) use self::blobs::{StagedInput, staging};
 pub use self::bucket::{BucketLink, BucketParts};
-pub use self::census::{BucketFiles, Census, MemberFiles};
 pub(crate) use self::errors::BlobError;
 pub use self::errors::SpreadError;
 pub use self::keyed_mutex::{KeyedGuard, KeyedMutex};
 pub use self::loss::AcceptedLoss;
 pub use self::peers::Peers;
+pub use self::replica_report::{BucketFiles, MemberFiles, ReplicaReport};
 
 use self::legacy::FilesAtStart;
-use self::survey::{MissingBlob, Survey};
+use self::reconciliation::{MissingBlob, Reconciliation};
 use crate::runtime::{Address, Supervised, SupervisorHandle};
 use actix::fut::wrap_future;
 use actix::{Actor, ActorContext as _, ActorFutureExt, AsyncContext, Context, Handler, Message};
@@ -47,10 +47,10 @@ use zkpnet_ledger::{Digest, Need};
 use zkpnet_store::Presence;
 
 /// The pause between two surveys. It is longer if there are so many blobs that surveys would take
-/// more than one part in [`SURVEY_SHARE`] of the time.
-const SURVEY_PAUSE: Duration = Duration::from_secs(1);
-const SURVEY_PAUSE_MAX: Duration = Duration::from_secs(5);
-const SURVEY_SHARE: u32 = 20;
+/// more than one part in [`RECONCILIATION_SHARE`] of the time.
+const RECONCILIATION_PAUSE: Duration = Duration::from_secs(1);
+const RECONCILIATION_PAUSE_MAX: Duration = Duration::from_secs(5);
+const RECONCILIATION_SHARE: u32 = 20;
 /// How many blobs are fetched at once.
 const FETCHES_MAX: usize = 4;
 /// The pause after no member could send a blob.
@@ -74,7 +74,7 @@ pub struct Files {
     /// Set if a required blob is among them. One that is only on its way is no finding.
     finding: Arc<Mutex<Option<Finding>>>,
     /// The latest reason why the store could not be looked after. Each is logged once.
-    hindrance: Option<String>,
+    blocker: Option<String>,
 }
 
 /// Stops the actor. The supervisor must have retired.
@@ -105,30 +105,41 @@ impl Files {
             fetching: BTreeSet::new(),
             failed: BTreeMap::new(),
             finding: Arc::clone(&finding),
-            hindrance: None,
+            blocker: None,
         };
         supervisor.supervise(factory).await
     }
 
-    fn survey(&mut self, context: &mut Context<Self>) {
-        let (blobs, presence, began) =
-            (self.blobs.clone(), Arc::clone(&self.presence), Instant::now());
+    fn reconcile(&mut self, context: &mut Context<Self>) {
+        let blobs = self.blobs.clone();
+        let presence = Arc::clone(&self.presence);
+        let began = Instant::now();
         let inherited = self.inherited.clone();
-        let work = async move { (blobs.survey(presence).await, blobs.lead(inherited).await) };
-        context.spawn(wrap_future(work).map(move |(survey, led), files: &mut Self, context| {
-            let hindrance = survey.and_then(|survey| files.take(survey, context)).and(led).err();
-            let hindrance = hindrance.map(|error| error.to_string());
-            if let Some(error) = hindrance.as_ref().filter(|_| hindrance != files.hindrance) {
-                tracing::warn!(error, "the files are not compared with the ledger now");
-            }
-            files.hindrance = hindrance;
-            let pause = (began.elapsed() * SURVEY_SHARE).clamp(SURVEY_PAUSE, SURVEY_PAUSE_MAX);
-            context.run_later(pause, Self::survey);
-        }));
+        let work = async move { (blobs.reconcile(presence).await, blobs.lead(inherited).await) };
+        context.spawn(wrap_future(work).map(
+            move |(reconciliation, led), files: &mut Self, context| {
+                let blocker = reconciliation
+                    .and_then(|reconciliation| files.take(reconciliation, context))
+                    .and(led)
+                    .err();
+                let blocker = blocker.map(|error| error.to_string());
+                if let Some(error) = blocker.as_ref().filter(|_| blocker != files.blocker) {
+                    tracing::warn!(error, "the files are not compared with the ledger now");
+                }
+                files.blocker = blocker;
+                let pause = (began.elapsed() * RECONCILIATION_SHARE)
+                    .clamp(RECONCILIATION_PAUSE, RECONCILIATION_PAUSE_MAX);
+                context.run_later(pause, Self::reconcile);
+            },
+        ));
     }
 
-    fn take(&mut self, survey: Survey, context: &mut Context<Self>) -> Result<(), BlobError> {
-        let Survey { required, lost, is_alone, hindrance, mut lacks } = survey;
+    fn take(
+        &mut self,
+        reconciliation: Reconciliation,
+        context: &mut Context<Self>,
+    ) -> Result<(), BlobError> {
+        let Reconciliation { required, lost, is_alone, blocker, mut lacks } = reconciliation;
         if std::mem::replace(&mut self.is_alone, is_alone) && !is_alone {
             tracing::warn!(
                 "another coordinator uses storage.keys_dir, so no file is deleted there"
@@ -143,7 +154,7 @@ impl Files {
         self.failed.retain(|digest, _| self.lacks.contains_key(digest));
         self.publish();
         self.fetch_more(context);
-        hindrance.map_or(Ok(()), Err)
+        blocker.map_or(Ok(()), Err)
     }
 
     fn fetch_more(&mut self, context: &mut Context<Self>) {
@@ -155,7 +166,8 @@ impl Files {
             if !self.fetching.insert(digest) {
                 continue;
             }
-            let (peers, id) = (self.blobs.peers().clone(), lack.blob.id);
+            let peers = self.blobs.peers().clone();
+            let id = lack.blob.id;
             let fetch = wrap_future(async move { peers.try_obtain(id).await.map(drop) });
             context.spawn(fetch.map(move |result, files: &mut Self, context| {
                 files.note_fetch(digest, result);
@@ -174,7 +186,8 @@ impl Files {
             self.failed.remove(&digest);
             return;
         };
-        let is_required = self.lacks.get(&digest).is_some_and(|it| it.blob.need == Need::Required);
+        let is_required =
+            self.lacks.get(&digest).is_some_and(|lack| lack.blob.need == Need::Required);
         if is_required && !self.failed.contains_key(&digest) && self.failed.len() < LOGGED_MAX {
             tracing::warn!(file = %digest, %error, "a needed file is not in this node's folder; tries again");
         }
@@ -215,7 +228,7 @@ impl Actor for Files {
         if let Some(link) = self.blobs.peers().bucket() {
             context.spawn(wrap_future(self.blobs.clone().look_after_bucket(link.clone())));
         }
-        self.survey(context);
+        self.reconcile(context);
     }
 }
 

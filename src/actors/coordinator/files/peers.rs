@@ -2,9 +2,9 @@
 //! member always pulls, and checks what it gets against the digest.
 
 use super::bucket::{BucketLink, Home};
-use super::errors::{BlobError, NoRoomElsewhere, SpreadError, TransferError};
+use super::errors::{BlobError, NoSpaceElsewhere, SpreadError, TransferError};
 use super::keyed_mutex::KeyedMutex;
-use crate::runtime::{CpuPool, JobError, Party};
+use crate::runtime::{CpuPool, JobError, QuotaOwner};
 use futures_util::StreamExt as _;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
@@ -16,19 +16,19 @@ use zkpnet_raft::{
     RaftService,
 };
 use zkpnet_store::bucket::BucketError;
-use zkpnet_store::{FileError, Holding, PIECE_BYTES_MAX, Pin, Progress, Store};
+use zkpnet_store::{CHUNK_BYTES_MAX, FileError, Holding, Pin, Progress, Store};
 
 /// Bytes of a blob in one message. This is small compared to the limit of a frame, so that other
 /// messages can pass in between.
-const PIECE_BYTES: usize = 1 << 20;
+const CHUNK_BYTES: usize = 1 << 20;
 /// Checking a larger blob takes so long that the inputs of other tenants must not wait for it.
 const QUICK_BYTES_MAX: u64 = 16 << 20;
 /// How long one piece may take.
-const PIECE_LIMIT: Duration = Duration::from_secs(10);
+const CHUNK_LIMIT: Duration = Duration::from_secs(10);
 /// How long a peer may take to fetch and check a blob.
 const HOLD_LIMIT: Duration = Duration::from_secs(120);
 /// How long a peer may take to say how much room it has.
-const ROOM_LIMIT: Duration = Duration::from_secs(2);
+const CAPACITY_LIMIT: Duration = Duration::from_secs(2);
 /// How many blobs one request for the stock names.
 const STOCK_BLOBS_MAX: usize = 2_048;
 
@@ -85,13 +85,13 @@ impl Peers {
 
     /// Whether blobs may be out of reach, because the bucket fails.
     pub(crate) fn is_bucket_down(&self) -> bool {
-        self.bucket().is_some_and(|it| it.is_down() && it.is_relied_on())
+        self.bucket().is_some_and(|link| link.is_down() && link.is_relied_on())
     }
 
     /// The bucket, if blobs of this kind are kept there. Keys in bellman's format are small, so
     /// every disk has them.
     fn home_of(&self, id: BlobId) -> Option<&BucketLink> {
-        self.bucket().filter(|it| id.kind == BlobKind::File && it.home() == Home::Bucket)
+        self.bucket().filter(|link| id.kind == BlobKind::File && link.home() == Home::Bucket)
     }
 
     /// Whether a file belongs into the bucket, and this node has not seen it there.
@@ -101,18 +101,18 @@ impl Peers {
 
     /// The size of a blob, if the bucket had it when this node last looked.
     pub(super) fn size_in_bucket(&self, digest: Digest) -> Option<u64> {
-        self.bucket().filter(|it| it.is_relied_on())?.knowledge().size_of(digest)
+        self.bucket().filter(|link| link.is_relied_on())?.knowledge().size_of(digest)
     }
 
     /// The same, with jobs that count against this party's share of the threads.
-    pub(crate) fn acting_for(&self, party: Party) -> Self {
-        Self { pool: self.pool.acting_for(party), ..self.clone() }
+    pub(crate) fn acting_for(&self, quota_owner: QuotaOwner) -> Self {
+        Self { pool: self.pool.acting_for(quota_owner), ..self.clone() }
     }
 
     /// The same, for work on a blob of this size. A transfer between members has no tenant.
     fn for_size(&self, bytes: u64) -> Self {
-        match self.pool.party() {
-            Party::Node if bytes > QUICK_BYTES_MAX => self.acting_for(Party::LargeFiles),
+        match self.pool.quota_owner() {
+            QuotaOwner::Node if bytes > QUICK_BYTES_MAX => self.acting_for(QuotaOwner::LargeFiles),
             _ => self.clone(),
         }
     }
@@ -182,21 +182,25 @@ impl Peers {
     }
 
     /// Fails if too many voters say that they have no room for a blob. This node is not asked.
-    pub(crate) async fn check_room(&self, id: BlobId, bytes: u64) -> Result<(), NoRoomElsewhere> {
+    pub(crate) async fn check_capacity(
+        &self,
+        id: BlobId,
+        bytes: u64,
+    ) -> Result<(), NoSpaceElsewhere> {
         if self.home_of(id).is_some() {
             return Ok(());
         }
-        let has_room = |voter| async move {
+        let has_capacity = |voter| async move {
             let stock = KeyRequest::Stock { blobs: vec![id] };
-            match self.call(voter, stock, ROOM_LIMIT).await {
+            match self.call(voter, stock, CAPACITY_LIMIT).await {
                 // A refusal must not tell a tenant whether another one has stored the same file.
-                Ok(KeyReply::Stock { room_bytes, .. }) if room_bytes < bytes => {
-                    Err(FileError::NoRoom { bytes, room_bytes, keeps_reserve: true }.into())
+                Ok(KeyReply::Stock { free_bytes, .. }) if free_bytes < bytes => {
+                    Err(FileError::NoSpace { bytes, free_bytes, keeps_reserve: true }.into())
                 }
                 _ => Ok(()),
             }
         };
-        self.majority(has_room).await.map_err(|minority| NoRoomElsewhere(minority.last))
+        self.majority(has_capacity).await.map_err(|minority| NoSpaceElsewhere(minority.last))
     }
 
     /// Asks the other voters, until a majority has agreed. This node counts as agreeing.
@@ -206,16 +210,18 @@ impl Peers {
     ) -> Result<(), Minority> {
         let own = self.raft.node();
         let members = self.raft.members().into_iter();
-        let voters: Vec<NodeId> =
-            members.filter(|it| it.standing == MemberRole::Voter).map(|it| it.id).collect();
+        let voters: Vec<NodeId> = members
+            .filter(|member| member.role == MemberRole::Voter)
+            .map(|member| member.id)
+            .collect();
         let mut holders = usize::from(voters.contains(&own));
-        let mut answers = FuturesUnordered::new();
+        let mut responses = FuturesUnordered::new();
         for voter in voters.iter().copied().filter(|voter| *voter != own) {
-            answers.push(ask(voter));
+            responses.push(ask(voter));
         }
         let mut last = TransferError::Alone.into();
         while holders <= voters.len() / 2 {
-            match answers.next().await {
+            match responses.next().await {
                 Some(Ok(())) => holders += 1,
                 Some(Err(reason)) => last = reason,
                 None => {
@@ -251,9 +257,15 @@ impl Peers {
 
     /// The other members. Those that have not been heard recently come last.
     fn others(&self) -> Vec<NodeId> {
-        let (own, reports) = (self.raft.node(), self.raft.peer_reports());
-        let mut others: Vec<_> =
-            self.raft.members().into_iter().map(|it| it.id).filter(|id| *id != own).collect();
+        let own = self.raft.node();
+        let reports = self.raft.peer_reports();
+        let mut others: Vec<_> = self
+            .raft
+            .members()
+            .into_iter()
+            .map(|member| member.id)
+            .filter(|id| *id != own)
+            .collect();
         others.sort_by_key(|id| {
             reports.get(id).is_none_or(|(_, age)| *age > RaftService::REPORT_AGE_MAX)
         });
@@ -264,7 +276,7 @@ impl Peers {
     fn sources(&self, id: BlobId) -> Vec<Source> {
         let mut sources: Vec<Source> = self.others().into_iter().map(Source::Member).collect();
         if let Some(link) =
-            self.bucket().filter(|it| id.kind == BlobKind::File && it.is_relied_on())
+            self.bucket().filter(|link| id.kind == BlobKind::File && link.is_relied_on())
         {
             sources.insert(if link.is_down() { sources.len() } else { 0 }, Source::Bucket);
         }
@@ -338,7 +350,7 @@ impl Peers {
         loop {
             let (bytes, total) = match source {
                 Source::Member(member) => self.read_from(member, id.digest, offset).await?,
-                Source::Bucket => self.read_bucket(id.digest, offset, PIECE_BYTES_MAX).await?,
+                Source::Bucket => self.read_bucket(id.digest, offset, CHUNK_BYTES_MAX).await?,
             };
             if bytes.is_empty() && offset < total {
                 return Err(TransferError::Incomplete.into());
@@ -390,8 +402,8 @@ impl Peers {
         digest: Digest,
         offset: u64,
     ) -> Result<(Vec<u8>, u64), BlobError> {
-        match self.call(member, KeyRequest::Read { digest, offset }, PIECE_LIMIT).await? {
-            KeyReply::Piece { bytes, bytes_total } => Ok((bytes, bytes_total)),
+        match self.call(member, KeyRequest::Read { digest, offset }, CHUNK_LIMIT).await? {
+            KeyReply::Chunk { bytes, bytes_total } => Ok((bytes, bytes_total)),
             _ => Err(TransferError::OtherReply.into()),
         }
     }
@@ -417,7 +429,7 @@ impl Peers {
     pub(crate) async fn all_lack(&self, digest: Digest) -> bool {
         for member in self.others().into_iter().chain([self.raft.node()]) {
             let stock = self.stock(member, &[BlobId::file(digest)]).await;
-            if !stock.is_ok_and(|it| !it.missing.is_empty() || !it.damaged.is_empty()) {
+            if !stock.is_ok_and(|stock| !stock.missing.is_empty() || !stock.damaged.is_empty()) {
                 return false;
             }
         }
@@ -434,7 +446,7 @@ impl Peers {
         for blobs in blobs.chunks(STOCK_BLOBS_MAX).map(<[BlobId]>::to_vec) {
             let reply = match is_own {
                 true => self.own_stock(blobs).await?,
-                false => self.call(member, KeyRequest::Stock { blobs }, PIECE_LIMIT).await?,
+                false => self.call(member, KeyRequest::Stock { blobs }, CHUNK_LIMIT).await?,
             };
             let KeyReply::Stock { missing, damaged, .. } = reply else {
                 return Err(TransferError::OtherReply.into());
@@ -456,11 +468,11 @@ impl Peers {
                     Holding::Damaged => stock.damaged.push(id),
                 }
             }
-            (stock, store.upload_room_bytes())
+            (stock, store.upload_free_bytes())
         };
         let counted = self.with_store(count).await?;
-        let (Stock { mut missing, mut damaged }, room_bytes) = counted;
-        if let Some(link) = self.bucket().filter(|it| it.is_relied_on()) {
+        let (Stock { mut missing, mut damaged }, free_bytes) = counted;
+        if let Some(link) = self.bucket().filter(|link| link.is_relied_on()) {
             // An error keeps the cluster from being healthy, and these blobs from counting as lost.
             if link.parts.leaves {
                 return Err(TransferError::LeavesBucket.into());
@@ -474,7 +486,7 @@ impl Peers {
                 }
             }
         }
-        Ok(KeyReply::Stock { missing, damaged, room_bytes })
+        Ok(KeyReply::Stock { missing, damaged, free_bytes })
     }
 
     async fn call(
@@ -497,20 +509,20 @@ impl Peers {
             KeyRequest::HoldFile { digest } => BlobId::file(digest),
             KeyRequest::Stock { blobs } => return self.own_stock(blobs).await,
             KeyRequest::Read { digest, offset } => {
-                let read = move |store: &Store| store.outgoing(&digest)?.read(offset, PIECE_BYTES);
+                let read = move |store: &Store| store.outgoing(&digest)?.read(offset, CHUNK_BYTES);
                 let read = self.with_store(read).await?;
-                let reads_bucket = self.bucket().is_some_and(|it| it.is_shared_with(from));
+                let reads_bucket = self.bucket().is_some_and(|link| link.is_shared_with(from));
                 let (bytes, bytes_total) = match read {
-                    Ok(piece) => piece,
+                    Ok(chunk) => chunk,
                     Err(FileError::NotFound(_)) if reads_bucket => {
                         return Err(TransferError::NoSuchFile.into());
                     }
                     Err(FileError::NotFound(_)) => {
-                        self.read_bucket(digest, offset, PIECE_BYTES).await?
+                        self.read_bucket(digest, offset, CHUNK_BYTES).await?
                     }
                     Err(error) => return Err(error.into()),
                 };
-                return Ok(KeyReply::Piece { bytes, bytes_total });
+                return Ok(KeyReply::Chunk { bytes, bytes_total });
             }
         };
         let held = self.provide(id, Some(Store::open), vec![Source::Member(from)]).await;

@@ -5,13 +5,13 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 struct Counting {
     asked: AtomicU32,
-    does_it: bool,
+    is_working: bool,
 }
 
 impl KeygenExecutor for Counting {
     fn run(&self, work: &mut (dyn FnMut() + Send)) {
         self.asked.fetch_add(1, Ordering::Relaxed);
-        if self.does_it {
+        if self.is_working {
             work();
         }
     }
@@ -20,11 +20,11 @@ impl KeygenExecutor for Counting {
 #[test]
 fn a_key_is_made_in_the_workshop_once_and_elsewhere_if_that_does_nothing() {
     let spec = catalog::find("merkle-poseidon-4").unwrap();
-    for does_it in [true, false] {
+    for is_working in [true, false] {
         let folder = tempfile::tempdir().unwrap();
         let store = Store::in_keys_dir(folder.path()).unwrap();
-        let workshop = Counting { asked: AtomicU32::new(0), does_it };
-        let provide = || find_or_make(&store, &workshop, spec, &KeygenProgress::default());
+        let executor = Counting { asked: AtomicU32::new(0), is_working };
+        let provide = || find_or_make(&store, &executor, spec, &KeygenProgress::default());
         let made = provide().unwrap();
         let mut bytes = Vec::new();
         made.write(&mut bytes).unwrap();
@@ -37,6 +37,6 @@ fn a_key_is_made_in_the_workshop_once_and_elsewhere_if_that_does_nothing() {
             verifying_key,
         );
         assert_eq!(provide().unwrap().digest(), made.digest(), "it is there");
-        assert_eq!(workshop.asked.load(Ordering::Relaxed), 1);
+        assert_eq!(executor.asked.load(Ordering::Relaxed), 1);
     }
 }

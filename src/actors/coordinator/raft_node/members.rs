@@ -38,7 +38,7 @@ impl RaftNodeHandle {
             let known = KnownMember {
                 name: member.name.into(),
                 address: member.address.into(),
-                is_voter: member.standing == MemberRole::Voter,
+                is_voter: member.role == MemberRole::Voter,
             };
             (member.id.0, known)
         });

@@ -15,7 +15,7 @@ pub(crate) use audit::current_author;
 pub use audit::{audit_text, on_behalf_of};
 pub(super) use control::Administer;
 
-use super::disk_room::DiskRoom;
+use super::disk_space::DiskSpace;
 use crate::runtime::{Address, AskError, Supervised, SupervisorHandle};
 use actix::{Actor, AsyncContext, Context, Handler, Message};
 use control::{Admission, Queued};
@@ -140,7 +140,8 @@ impl Subscriber {
     where
         A: Actor<Context = Context<A>> + Handler<LeadershipChanged> + Handler<Committed>,
     {
-        let (leadership, committed) = (address.clone(), address.clone());
+        let leadership = address.clone();
+        let committed = address.clone();
         Self {
             leadership: Box::new(move |message| leadership.tell(message)),
             committed: Box::new(move |message| {
@@ -289,8 +290,8 @@ impl RaftNodeHandle {
     }
 
     /// Publishes to the other members whether this node's disk has enough free space.
-    pub fn tell_of_disk(&self, room: DiskRoom) {
-        self.service.add_facts(move |facts| facts.disk_is_low = room.shortage().is_some());
+    pub fn tell_of_disk(&self, capacity: DiskSpace) {
+        self.service.add_facts(move |facts| facts.disk_is_low = capacity.shortage().is_some());
     }
 
     /// See [`RaftService::voters_with_low_disks`].
@@ -351,7 +352,8 @@ impl RaftNode {
         let status = service.watch_status();
         let events = Arc::new(Mutex::new(events));
         let subscribers = Subscribers::default();
-        let (own_service, admission) = (service.clone(), Admission::new());
+        let own_service = service.clone();
+        let admission = Admission::new();
         let factory = move || Self {
             service: service.clone(),
             events: Arc::clone(&events),
@@ -385,7 +387,9 @@ impl RaftNode {
 
     /// Retries until every subscriber knows of its gap. Without gaps, no timer wakes the thread.
     fn report_gaps_soon(&mut self, context: &mut Context<Self>) {
-        if !self.has_gap_timer && self.subscribers.lock().iter().any(|it| it.has_gap) {
+        if !self.has_gap_timer
+            && self.subscribers.lock().iter().any(|subscriber| subscriber.has_gap)
+        {
             self.has_gap_timer = true;
             context.run_later(GAP_DELAY, |node, context| {
                 node.has_gap_timer = false;

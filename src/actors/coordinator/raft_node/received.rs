@@ -31,7 +31,7 @@ impl RaftNodeHandle {
                 waiting.insert(task);
             }
             drop(waiting);
-            if self.with_ledger(|ledger| ledger.is_short_of_room_for_unread(task)) {
+            if self.with_ledger(|ledger| ledger.is_short_of_capacity_for_unread(task)) {
                 self.received.urgent.notify_one();
             }
         }

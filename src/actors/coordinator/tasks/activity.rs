@@ -42,9 +42,11 @@ impl TasksHandle {
         period: Duration,
         view: impl Fn(&Task) -> T,
     ) -> Result<Activity<T>, TaskError> {
-        let (now, fleet) = (self.parts.raft.now(), self.parts.raft.fleet());
+        let now = self.parts.raft.now();
+        let fleet = self.parts.raft.fleet();
         let began = UnixMillis(now.0.saturating_sub(zkpnet_base::common::millis(period)));
-        let (mut ended, mut since) = (Vec::new(), UnixMillis(u64::MAX));
+        let mut ended = Vec::new();
+        let mut since = UnixMillis(u64::MAX);
         // Commands wait while the ledger is read, so this reads a part at a time.
         while since > began && ended.len() < ENDED_MAX {
             let until = since;

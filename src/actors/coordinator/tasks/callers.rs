@@ -1,7 +1,7 @@
 //! The callers that block until their proof is made. One that would get none in time is refused at
 //! once, and the task of one that leaves is cancelled.
 
-use super::stalls::Spell;
+use super::stalls::Episode;
 use super::{Cancel, TaskError, TasksHandle};
 use crate::coordinator::raft_node::{RaftNodeHandle, leading_term};
 use parking_lot::Mutex;
@@ -12,9 +12,9 @@ use zkpnet_base::common::millis;
 use zkpnet_ledger::{Arrival, CircuitId, Ledger, Policy, TaskId, TenantId, TooLate, UnixMillis};
 
 /// So many callers must have left before their patience counts as that of the next ones.
-const DEPARTURES: usize = 3;
+const DISCONNECTS: usize = 3;
 /// It counts for this long.
-const DEPARTURES_COUNT_FOR: Duration = Duration::from_secs(60);
+const DISCONNECTS_COUNT_FOR: Duration = Duration::from_secs(60);
 
 /// Only the leader has callers. Clones share their state.
 #[derive(Clone, Default)]
@@ -24,7 +24,7 @@ pub(super) struct Callers(Arc<Mutex<State>>);
 struct State {
     circuits: BTreeMap<CircuitId, OfCircuit>,
     /// The refusals of all circuits.
-    refusals: Spell,
+    refusals: Episode,
     /// `cluster.worker_wait`.
     wait: Duration,
 }
@@ -33,26 +33,26 @@ struct State {
 struct OfCircuit {
     on_their_way: u64,
     /// When the latest callers left, and how long they had waited.
-    departures: VecDeque<(Instant, Duration)>,
+    disconnects: VecDeque<(Instant, Duration)>,
     /// The refusals since `proved_at`.
-    refusals: Spell,
+    refusals: Episode,
     proved_at: Option<UnixMillis>,
 }
 
 impl OfCircuit {
     /// How long callers wait, if they give up before the service does. Otherwise the queue would
     /// grow until each proof starts just before its caller leaves.
-    fn patience(&self, now: Instant) -> Option<Duration> {
-        let recent = self.departures.iter().filter(|(at, _)| now - *at < DEPARTURES_COUNT_FOR);
-        let is_known = recent.clone().count() >= DEPARTURES;
+    fn wait_limit(&self, now: Instant) -> Option<Duration> {
+        let recent = self.disconnects.iter().filter(|(at, _)| now - *at < DISCONNECTS_COUNT_FOR);
+        let is_known = recent.clone().count() >= DISCONNECTS;
         recent.map(|(_, waited)| *waited).max().filter(|_| is_known)
     }
 
-    fn note_departure(&mut self, waited: Duration, now: Instant) {
-        if self.departures.len() == DEPARTURES {
-            self.departures.pop_front();
+    fn note_disconnect(&mut self, waited: Duration, now: Instant) {
+        if self.disconnects.len() == DISCONNECTS {
+            self.disconnects.pop_front();
         }
-        self.departures.push_back((now, waited));
+        self.disconnects.push_back((now, waited));
     }
 }
 
@@ -62,10 +62,11 @@ impl Callers {
         self.0.lock().wait = wait;
         let callers = self.clone();
         raft.service().add_facts(move |facts| {
-            let (state, now) = (callers.0.lock(), Instant::now());
+            let state = callers.0.lock();
+            let now = Instant::now();
             // Rare calls count too, if their circuit gets no proof.
-            facts.turns_callers_away = state.refusals.lasts(Spell::brief(wait), now)
-                || state.circuits.values().any(|it| it.refusals.lasts(wait, now));
+            facts.turns_callers_away = state.refusals.lasts(Episode::brief(wait), now)
+                || state.circuits.values().any(|calls| calls.refusals.lasts(wait, now));
         });
     }
 
@@ -73,19 +74,20 @@ impl Callers {
         let mut state = self.0.lock();
         // Circuits can be removed, so their names have no bound.
         if state.circuits.len() > 2 * Policy::CIRCUITS_MAX {
-            state.circuits.retain(|_, it| it.on_their_way > 0);
+            state.circuits.retain(|_, calls| calls.on_their_way > 0);
         }
         change(state.circuits.entry(circuit.clone()).or_default())
     }
 
     fn note_refusal(&self, circuit: &CircuitId, proved_at: Option<UnixMillis>) {
-        let (wait, now) = (self.0.lock().wait, Instant::now());
-        self.0.lock().refusals.note(Spell::brief(wait), now);
-        self.with(circuit, |it| {
-            if std::mem::replace(&mut it.proved_at, proved_at) != proved_at {
-                it.refusals = Spell::default();
+        let wait = self.0.lock().wait;
+        let now = Instant::now();
+        self.0.lock().refusals.note(Episode::brief(wait), now);
+        self.with(circuit, |calls| {
+            if std::mem::replace(&mut calls.proved_at, proved_at) != proved_at {
+                calls.refusals = Episode::default();
             }
-            it.refusals.note(wait, now);
+            calls.refusals.note(wait, now);
         });
     }
 }
@@ -98,7 +100,8 @@ pub struct Admitted {
 
 impl Drop for Admitted {
     fn drop(&mut self) {
-        self.callers.with(&self.circuit, |it| it.on_their_way = it.on_their_way.saturating_sub(1));
+        self.callers
+            .with(&self.circuit, |calls| calls.on_their_way = calls.on_their_way.saturating_sub(1));
     }
 }
 
@@ -115,18 +118,23 @@ impl Awaited {
     pub fn release(mut self) {
         let waited = self.since.elapsed();
         self.cancel = None;
-        self.tasks.callers.with(&self.circuit, |it| it.departures.retain(|it| it.1 >= waited));
+        self.tasks.callers.with(&self.circuit, |calls| {
+            calls.disconnects.retain(|disconnect| disconnect.1 >= waited)
+        });
     }
 }
 
 impl Drop for Awaited {
     fn drop(&mut self) {
         let Some(cancel) = self.cancel else { return };
-        let (tasks, waited) = (self.tasks.clone(), self.since.elapsed());
+        let tasks = self.tasks.clone();
+        let waited = self.since.elapsed();
         let slowest = |ledger: &Ledger| Some(ledger.pace(&self.circuit)?.slowest_ms);
         // A shorter queue would not have helped a caller that left sooner.
         if tasks.parts.raft.with_ledger(slowest).is_some_and(|ms| millis(waited) > 2 * ms) {
-            tasks.callers.with(&self.circuit, |it| it.note_departure(waited, Instant::now()));
+            tasks
+                .callers
+                .with(&self.circuit, |calls| calls.note_disconnect(waited, Instant::now()));
         }
         // A server that stops drops its requests outside of their runtime.
         let Ok(runtime) = tokio::runtime::Handle::try_current() else { return };
@@ -149,19 +157,23 @@ impl TasksHandle {
         circuit: &CircuitId,
         limit: Duration,
     ) -> Result<Admitted, TaskError> {
-        let (raft, callers) = (&self.parts.raft, &self.callers);
-        let (on_their_way, patience) = callers.with(circuit, |it| {
-            it.on_their_way += 1;
-            (it.on_their_way - 1, it.patience(Instant::now()))
+        let raft = &self.parts.raft;
+        let callers = &self.callers;
+        let (on_their_way, wait_limit) = callers.with(circuit, |calls| {
+            calls.on_their_way += 1;
+            (calls.on_their_way - 1, calls.wait_limit(Instant::now()))
         });
         let admitted = Admitted { callers: callers.clone(), circuit: circuit.clone() };
-        let allowed_ms = millis(patience.map_or(limit, |patience| patience.min(limit)));
+        let allowed_ms = millis(wait_limit.map_or(limit, |wait_limit| wait_limit.min(limit)));
         let arrival = Arrival { tenant, circuit, allowed_ms, on_their_way };
         // Another node than the leader stores no task, and names the leader.
         let slots = leading_term(&raft.leadership()).map_or(0, |_| raft.fleet().slots);
         let now = raft.now();
         let (late, proved_at) = raft.with_ledger(|ledger| {
-            (ledger.too_late(arrival, now, slots), ledger.pace(circuit).and_then(|it| it.proved_at))
+            (
+                ledger.too_late(arrival, now, slots),
+                ledger.pace(circuit).and_then(|pace| pace.proved_at),
+            )
         });
         let (reason, retry_in_ms) = match late {
             None => return Ok(admitted),
@@ -195,13 +207,14 @@ mod tests {
 
     #[test]
     fn the_patience_of_callers_counts_for_a_minute_after_three_have_left() {
-        let (mut circuit, now, seconds) =
-            (OfCircuit::default(), Instant::now(), Duration::from_secs);
-        let patience = [20, 15, 14, 13].map(|waited| {
-            circuit.note_departure(seconds(waited), now);
-            circuit.patience(now)
+        let mut circuit = OfCircuit::default();
+        let now = Instant::now();
+        let seconds = Duration::from_secs;
+        let wait_limit = [20, 15, 14, 13].map(|waited| {
+            circuit.note_disconnect(seconds(waited), now);
+            circuit.wait_limit(now)
         });
-        assert_eq!(patience, [None, None, Some(seconds(20)), Some(seconds(15))]);
-        assert_eq!(circuit.patience(now + DEPARTURES_COUNT_FOR), None);
+        assert_eq!(wait_limit, [None, None, Some(seconds(20)), Some(seconds(15))]);
+        assert_eq!(circuit.wait_limit(now + DISCONNECTS_COUNT_FOR), None);
     }
 }

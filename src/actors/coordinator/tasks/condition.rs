@@ -11,7 +11,7 @@ use zkpnet_raft::{FleetFacts, PausedWorker};
 
 /// The queue counts as full for large inputs when less than one part in this many is free. With the
 /// default settings, that is the size of the largest request.
-const INPUT_ROOM_SHARE: u64 = 100;
+const INPUT_CAPACITY_SHARE: u64 = 100;
 
 /// A node's health, with the facts that say how clients fare.
 #[derive(Clone, Debug)]
@@ -97,26 +97,29 @@ impl TasksHandle {
         let reported = self.reported();
         self.parts.raft.with_ledger(|ledger| {
             let task = ledger.task_of(tenant, id)?;
-            let pause = active(ledger).find_map(|it| reported.pause_for(it, &task.circuit));
+            let pause = active(ledger).find_map(|worker| reported.pause_for(worker, &task.circuit));
             let pause = pause.filter(|_| reported.stalls(ledger, task));
-            Some((task.clone(), pause.map(|it| it.reason.clone())))
+            Some((task.clone(), pause.map(|pause| pause.reason.clone())))
         })
     }
 
     /// The node's condition. This is answered without a leader, too.
     pub async fn condition(&self) -> Result<Condition, TaskError> {
-        let (view, raft) = (self.health().await?, &self.parts.raft);
+        let view = self.health().await?;
+        let raft = &self.parts.raft;
         // The Raft node must not be asked while the ledger is locked.
-        let (reported, members, now) =
-            (self.reported(), Members::from_raft(raft.service()), raft.now());
-        let without_room = raft.voters_with_low_disks();
+        let reported = self.reported();
+        let members = Members::from_raft(raft.service());
+        let now = raft.now();
+        let without_capacity = raft.voters_with_low_disks();
         let read = |ledger: &Ledger| {
             let fails =
                 self.demand.lock().is_failing(ledger, reported.fleet.worker_memory_max, now);
             (ledger.queued_input_bytes(), reached_limits(ledger), reported.pauses(ledger), fails)
         };
         let (queued_input_bytes, mut refusals, pauses, are_tasks_failing) = self.read(read).await?;
-        refusals.extend((!without_room.is_empty()).then_some(Refusal::LowDisks(without_room)));
+        refusals
+            .extend((!without_capacity.is_empty()).then_some(Refusal::LowDisks(without_capacity)));
         let Reported { hanging, leader, fleet } = reported;
         let advice_to_move = raft.service().advice_to_move();
         Ok(Condition {
@@ -144,22 +147,25 @@ impl TasksHandle {
 
     /// The workers whose pause lasts. The leader also reports those whose pause has just ended.
     pub(super) fn paused_workers(&self) -> Vec<PausedWorker> {
-        let (mut paused, now) = (self.parts.raft.fleet().paused_workers, self.parts.raft.now());
+        let mut paused = self.parts.raft.fleet().paused_workers;
+        let now = self.parts.raft.now();
         paused.retain(|paused| paused.until > now);
         paused
     }
 }
 
-/// The limits of [`Ledger::check_room`] that are reached. Tenants below their share still get in.
+/// The limits of [`Ledger::check_capacity`] that are reached. Tenants below their share still get in.
 fn reached_limits(ledger: &Ledger) -> Vec<Refusal> {
-    let (policy, archive) = (ledger.policy(), ledger.archive());
+    let policy = ledger.policy();
+    let archive = ledger.archive();
     let open = TaskStatus::ALL.into_iter().filter(|status| status.is_open());
     let open_tasks: u64 = open.map(|status| ledger.count(status)).sum();
-    let (bytes, bytes_max) = (ledger.queued_input_bytes(), policy.open_input_bytes_max);
+    let bytes = ledger.queued_input_bytes();
+    let bytes_max = policy.open_input_bytes_max;
     let is_behind = archive.policy.is_some_and(|policy| archive.lag >= policy.backlog_max);
     let limits = [
         (open_tasks >= policy.open_tasks_max, Refusal::OpenTasks),
-        (lacks_room_for_input(bytes, open_tasks, bytes_max), Refusal::InputBytes),
+        (lacks_capacity_for_input(bytes, open_tasks, bytes_max), Refusal::InputBytes),
         (ledger.is_full_of_recent_results(), Refusal::RecentResults),
         (ledger.is_full_of_unread_proofs(), Refusal::UnreadProofs),
         (is_behind, Refusal::ArchiveBacklog),
@@ -169,9 +175,9 @@ fn reached_limits(ledger: &Ledger) -> Vec<Refusal> {
 
 /// The inputs never reach their limit, because the one that would exceed it is refused. So this
 /// asks whether another input of their mean size fits, and a large one.
-fn lacks_room_for_input(bytes: u64, tasks: u64, bytes_max: u64) -> bool {
+fn lacks_capacity_for_input(bytes: u64, tasks: u64, bytes_max: u64) -> bool {
     let mean = bytes.checked_div(tasks).unwrap_or(0);
-    bytes.saturating_add(mean.max(bytes_max / INPUT_ROOM_SHARE)) > bytes_max
+    bytes.saturating_add(mean.max(bytes_max / INPUT_CAPACITY_SHARE)) > bytes_max
 }
 
 fn active(ledger: &Ledger) -> impl Iterator<Item = &Worker> {
@@ -180,7 +186,7 @@ fn active(ledger: &Ledger) -> impl Iterator<Item = &Worker> {
 
 impl Reported {
     pub(super) fn leader_hangs(&self) -> bool {
-        self.leader.as_ref().is_some_and(|it| self.hanging.contains(it))
+        self.leader.as_ref().is_some_and(|leader| self.hanging.contains(leader))
     }
 
     fn pause_of(&self, worker: &Worker) -> Option<&PausedWorker> {
@@ -209,7 +215,8 @@ impl Reported {
 
     /// Whether there are workers for the task, and all of them are paused.
     fn stalls(&self, ledger: &Ledger, task: &Task) -> bool {
-        let (circuit, needs) = (&task.circuit, ledger.needs_of_task(task));
+        let circuit = &task.circuit;
+        let needs = ledger.needs_of_task(task);
         let mut suited = active(ledger).filter(|worker| needs.suit(worker, circuit)).peekable();
         let is_paused =
             |worker: &Worker| self.is_paused(worker) || self.pause_for(worker, circuit).is_some();
@@ -279,8 +286,12 @@ mod tests {
 
     #[test]
     fn the_queue_is_full_when_a_usual_or_a_large_input_does_not_fit() {
-        assert!(!lacks_room_for_input(0, 0, 1_000));
-        assert!(!lacks_room_for_input(600, 2, 1_000) && lacks_room_for_input(900, 3, 1_000));
-        assert!(!lacks_room_for_input(990, 990, 1_000) && lacks_room_for_input(991, 991, 1_000));
+        assert!(!lacks_capacity_for_input(0, 0, 1_000));
+        assert!(
+            !lacks_capacity_for_input(600, 2, 1_000) && lacks_capacity_for_input(900, 3, 1_000)
+        );
+        assert!(
+            !lacks_capacity_for_input(990, 990, 1_000) && lacks_capacity_for_input(991, 991, 1_000)
+        );
     }
 }

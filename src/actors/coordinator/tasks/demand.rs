@@ -142,7 +142,8 @@ pub(super) fn note(demand: &Mutex<Demand>, raft: &RaftNodeHandle, entry: &Commit
         demand.lock().streaks.clear();
     }
     // While all tasks are proved, the ledger need not be read.
-    let is_unproved = |it: &Event| matches!(it, Event::TaskFailed { .. } | Event::TaskCancelled(_));
+    let is_unproved =
+        |event: &Event| matches!(event, Event::TaskFailed { .. } | Event::TaskCancelled(_));
     if demand.lock().streaks.is_empty() && !entry.events.iter().any(is_unproved) {
         return;
     }
@@ -155,7 +156,9 @@ pub(super) fn note(demand: &Mutex<Demand>, raft: &RaftNodeHandle, entry: &Commit
 impl Demand {
     fn note(&mut self, ledger: &Ledger, event: &Event) {
         match event {
-            Event::CircuitRemoved(removed) => self.streaks.retain(|(it, _), _| it != removed),
+            Event::CircuitRemoved(removed) => {
+                self.streaks.retain(|(circuit, _), _| circuit != removed)
+            }
             Event::WorkerRegistered(id) => {
                 let Some(worker) = ledger.worker(id) else { return };
                 // A worker that each task crashes registers again and again, and cures nothing.
@@ -185,8 +188,8 @@ impl Demand {
             Streak { since: task.created_at.0, first_end: at.0, until: at.0, gap: 0, failures };
         let streak = earlier.map_or(own, |(earlier, _)| earlier.followed_by(own, self.wait_ms));
         if self.streaks.len() >= STREAKS_MAX {
-            let oldest = self.streaks.values().map(|(it, _)| it.until).min();
-            self.streaks.retain(|_, (it, _)| Some(it.until) != oldest);
+            let oldest = self.streaks.values().map(|(streak, _)| streak.until).min();
+            self.streaks.retain(|_, (streak, _)| Some(streak.until) != oldest);
         }
         self.streaks.insert(group(task), (streak, task.clone()));
     }
@@ -198,7 +201,8 @@ impl Demand {
     /// Since when a waiting task, or those before it, have gone unserved.
     fn unserved_since(&self, task: &Task) -> u64 {
         let own = task.created_at.0;
-        let streak = self.streaks.get(&group(task)).filter(|(it, _)| it.lasts(own, self.wait_ms));
+        let streak =
+            self.streaks.get(&group(task)).filter(|(streak, _)| streak.lasts(own, self.wait_ms));
         streak.map_or(own, |(streak, _)| streak.since.min(own))
     }
 
@@ -306,8 +310,9 @@ mod tests {
 
     #[test]
     fn the_stragglers_of_a_batch_do_not_mean_that_all_tasks_fail() {
-        let persists =
-            |demand: Demand| demand.streaks.values().any(|it| it.0.is_persistent(demand.wait_ms));
+        let persists = |demand: Demand| {
+            demand.streaks.values().any(|entry| entry.0.is_persistent(demand.wait_ms))
+        };
         let straggler = |at| Task { created_at: second(0), ..expired(at) };
         assert!(!persists(after([600, 601, 602].map(straggler))));
         assert!(persists(after([0, 150, 300].map(expired))));
@@ -339,8 +344,8 @@ mod tests {
             310
         ));
         assert!(is_reported(&after([expired(0), expired(300), wrong.clone()]), 310));
-        let (cut_short, late) =
-            (attempted(1, AttemptEnd::Superseded), attempted(9, AttemptEnd::Superseded));
+        let cut_short = attempted(1, AttemptEnd::Superseded);
+        let late = attempted(9, AttemptEnd::Superseded);
         assert_eq!([&cut_short, &late, &expired(0)].map(has_expired_in_queue), [false, true, true]);
         let contradicted = Task { checked: Some(Checked::Witness), ..wrong };
         let abandoned = Task { deadline: Some(second(60)), ..cancelled(0) };

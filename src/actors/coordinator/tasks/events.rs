@@ -48,7 +48,7 @@ impl Streams {
         }
     }
 
-    fn enter(&self, tenant: TenantId) -> Result<Place, TaskError> {
+    fn enter(&self, tenant: TenantId) -> Result<Slot, TaskError> {
         let mut open = self.open.lock();
         if open.values().sum::<usize>() >= STREAMS_MAX {
             let reason = format!("this node has {STREAMS_MAX} event streams open, its limit");
@@ -60,17 +60,17 @@ impl Streams {
             return Err(TaskError::LimitReached(reason));
         }
         *own += 1;
-        Ok(Place { streams: self.clone(), tenant })
+        Ok(Slot { streams: self.clone(), tenant })
     }
 }
 
 /// An open stream's place within the limits.
-struct Place {
+struct Slot {
     streams: Streams,
     tenant: TenantId,
 }
 
-impl Drop for Place {
+impl Drop for Slot {
     fn drop(&mut self) {
         let mut open = self.streams.open.lock();
         if let Some(own) = open.get_mut(&self.tenant) {
@@ -111,7 +111,7 @@ impl TaskChange {
 
 /// What a stream has read.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum News {
+pub enum AttemptUpdate {
     /// The tasks that changed, in the order of their latest changes. It may be empty.
     Changed(Vec<TaskChange>),
     /// Earlier changes cannot be shown any more. The stream goes on after this id.
@@ -139,7 +139,7 @@ pub struct Changes {
     tenant: TenantId,
     subject: Subject,
     applied: watch::Receiver<LogIndex>,
-    _place: Place,
+    _slot: Slot,
 }
 
 impl TasksHandle {
@@ -150,9 +150,9 @@ impl TasksHandle {
         tenant: TenantId,
         after: Option<ChangeId>,
     ) -> Result<Changes, TaskError> {
-        let place = self.streams.enter(tenant)?;
+        let slot = self.streams.enter(tenant)?;
         let end = self.end_of_history().await?;
-        Ok(self.open(tenant, Subject::AllTasks { after: after.unwrap_or(end) }, place))
+        Ok(self.open(tenant, Subject::AllTasks { after: after.unwrap_or(end) }, slot))
     }
 
     /// Opens a stream of the changes of one task. It begins with the task as it is, unless its
@@ -163,7 +163,7 @@ impl TasksHandle {
         id: TaskId,
         after: Option<ChangeId>,
     ) -> Result<Changes, TaskError> {
-        let place = self.streams.enter(tenant)?;
+        let slot = self.streams.enter(tenant)?;
         let end = self.end_of_history().await?;
         // A later id comes from another cluster, and says nothing about this one.
         let after = after.filter(|after| *after <= end);
@@ -179,12 +179,13 @@ impl TasksHandle {
             let is_new = after.is_none_or(|after| after < latest);
             Subject::Archived(is_new.then(|| TaskChange::new(latest, &view.task)), view.task.labels)
         };
-        Ok(self.open(tenant, subject, place))
+        Ok(self.open(tenant, subject, slot))
     }
 
-    fn open(&self, tenant: TenantId, subject: Subject, place: Place) -> Changes {
-        let (raft, applied) = (self.parts.raft.clone(), self.streams.applied.subscribe());
-        Changes { raft, tenant, subject, applied, _place: place }
+    fn open(&self, tenant: TenantId, subject: Subject, slot: Slot) -> Changes {
+        let raft = self.parts.raft.clone();
+        let applied = self.streams.applied.subscribe();
+        Changes { raft, tenant, subject, applied, _slot: slot }
     }
 
     /// See [`Ledger::end_of_history`]. The result is not earlier than any id that a coordinator has
@@ -219,7 +220,7 @@ impl Changes {
     }
 
     /// Reads what is new.
-    pub fn read(&mut self) -> News {
+    pub fn read(&mut self) -> AttemptUpdate {
         // This comes before the read, so that a change in between wakes the stream again.
         self.applied.mark_unchanged();
         let tenant = self.tenant;
@@ -237,10 +238,10 @@ impl Changes {
                 });
                 let Some(changes) = changes else {
                     *after = end;
-                    return News::Missed(end);
+                    return AttemptUpdate::Missed(end);
                 };
                 *after = changes.last().map_or(*after, |change| change.id);
-                News::Changed(changes)
+                AttemptUpdate::Changed(changes)
             }
             Subject::Task { id, after } => {
                 let found = self.raft.with_ledger(|ledger| {
@@ -249,16 +250,20 @@ impl Changes {
                 });
                 // The ledger deletes a task only after its end. The client's next request finds it
                 // in the archive.
-                let Some(change) = found else { return News::Over };
+                let Some(change) = found else { return AttemptUpdate::Over };
                 if after.is_none_or(|after| after < change.id) {
                     *after = Some(change.id);
-                    return News::Changed(vec![change]);
+                    return AttemptUpdate::Changed(vec![change]);
                 }
-                if change.status.is_open() { News::Changed(Vec::new()) } else { News::Over }
+                if change.status.is_open() {
+                    AttemptUpdate::Changed(Vec::new())
+                } else {
+                    AttemptUpdate::Over
+                }
             }
-            Subject::Archived(change, _) => {
-                change.take().map_or(News::Over, |change| News::Changed(vec![change]))
-            }
+            Subject::Archived(change, _) => change
+                .take()
+                .map_or(AttemptUpdate::Over, |change| AttemptUpdate::Changed(vec![change])),
         }
     }
 
@@ -285,17 +290,18 @@ mod tests {
 
     #[test]
     fn streams_are_limited_for_each_tenant_and_for_the_node() {
-        let (streams, mut places) = (Streams::default(), Vec::new());
+        let streams = Streams::default();
+        let mut slots = Vec::new();
         for tenant in (1..=4).map(TenantId) {
-            assert!(places.len() < STREAMS_MAX);
-            places.extend((0..PER_TENANT_MAX).map(|_| streams.enter(tenant).unwrap()));
+            assert!(slots.len() < STREAMS_MAX);
+            slots.extend((0..PER_TENANT_MAX).map(|_| streams.enter(tenant).unwrap()));
             assert!(streams.enter(tenant).is_err());
         }
         assert!(matches!(streams.enter(TenantId(5)), Err(TaskError::Overloaded(_))));
-        places.pop();
+        slots.pop();
         assert!(matches!(streams.enter(TenantId(1)), Err(TaskError::LimitReached(_))));
         assert!(streams.enter(TenantId(5)).is_ok());
-        places.clear();
+        slots.clear();
         assert!(streams.open.lock().is_empty());
     }
 }

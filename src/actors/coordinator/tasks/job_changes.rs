@@ -2,7 +2,7 @@
 //! says where the next one continues. Repeating a request is harmless.
 
 use super::{
-    ListPlace, ListTasks, REQUEST_LIMIT, TaskError, TasksHandle, propose_error, rejection_error,
+    ListPosition, ListTasks, REQUEST_LIMIT, TaskError, TasksHandle, propose_error, rejection_error,
 };
 use crate::coordinator::raft_node::Consistency;
 use std::time::Duration;
@@ -25,7 +25,7 @@ pub struct JobProgress {
     /// Tasks that are too late to cancel, or too early to delete.
     pub skipped: u64,
     /// Where the next request begins. `None` if all is done.
-    pub next: Option<ListPlace>,
+    pub next: Option<ListPosition>,
 }
 
 impl TasksHandle {
@@ -35,7 +35,7 @@ impl TasksHandle {
         change: JobChange,
         tenant: TenantId,
         filter: &TaskFilter,
-        from: Option<ListPlace>,
+        from: Option<ListPosition>,
     ) -> Result<JobProgress, TaskError> {
         self.run(REQUEST_LIMIT, async {
             self.require_leader()?;
@@ -71,7 +71,7 @@ impl TasksHandle {
         progress: &mut JobProgress,
     ) -> Result<(), TaskError> {
         let raft = &self.parts.raft;
-        let before = progress.next.and_then(|place| place.sequence);
+        let before = progress.next.and_then(|position| position.sequence);
         let step = self.job_step(tenant, filter, before).await;
         let open = step.tasks.iter().filter(|task| task.status.is_open());
         let open: Vec<_> = open.map(|task| task.id).collect();
@@ -82,7 +82,7 @@ impl TasksHandle {
         }
         progress.skipped += step.tasks.len() as u64 - (progress.affected - earlier);
         progress.next =
-            step.next_before.map(|before| ListPlace { epoch: None, sequence: Some(before) });
+            step.next_before.map(|before| ListPosition { epoch: None, sequence: Some(before) });
         Ok(())
     }
 

@@ -2,10 +2,10 @@
 //! such an input is encrypted with a key of its own and stored as a blob. The task's sealed input
 //! has that key.
 
-use super::room::{Room, groups};
+use super::capacity::{Capacity, groups};
 use super::{AcceptedBatch, REQUEST_LIMIT, TaskError, TasksHandle, propose_error, rejection_error};
 use crate::coordinator::files::{BlobError, KeyedGuard, SpreadError, StagedInput};
-use crate::runtime::Party;
+use crate::runtime::QuotaOwner;
 use zeroize::Zeroizing;
 use zkpnet_base::telemetry::table;
 use zkpnet_ledger::{CircuitId, IdempotencyKey, NewTask, TaskId, TenantId};
@@ -55,7 +55,8 @@ impl TasksHandle {
         let busy =
             |_| TaskError::Overloaded("a request with this idempotency key is running".into());
         let guard = guard.map_err(busy)?;
-        let known = self.parts.raft.with_ledger(|it| Some((it.repetition(all)?, it.applied())));
+        let known =
+            self.parts.raft.with_ledger(|ledger| Some((ledger.repetition(all)?, ledger.applied())));
         match known {
             Some((tasks, commit_index)) => {
                 let tasks = tasks.map_err(rejection_error)?;
@@ -82,7 +83,7 @@ impl TasksHandle {
         self.require_usable_key(circuit)?;
         raft.with_ledger(|ledger| ledger.check_not_lost(circuit)).map_err(rejection_error)?;
         let checked = self.parts.input_files.check_input(tenant, bytes, is_streamed);
-        checked.map_err(|rejection| Room { tasks: 1, input_bytes: bytes }.error(rejection))
+        checked.map_err(|rejection| Capacity { tasks: 1, input_bytes: bytes }.error(rejection))
     }
 
     /// Stores an input on a majority of the coordinators, and replaces it by a reference. An input
@@ -92,7 +93,9 @@ impl TasksHandle {
         new: &NewTask,
         input: &mut Vec<u8>,
     ) -> Result<StagedInput, TaskError> {
-        let (blobs, tenant, task) = (&self.parts.input_files, new.tenant, new.id);
+        let blobs = &self.parts.input_files;
+        let tenant = new.tenant;
+        let task = new.id;
         if let Some(file) = InputFile::referred_to(input) {
             let staged = blobs.stage_again(tenant, *file.digest()).await;
             return match staged {
@@ -115,7 +118,7 @@ impl TasksHandle {
             draft.append(&content).map_err(BlobError::from)?;
             Ok::<_, TaskError>((key, draft))
         };
-        let peers = blobs.peers().acting_for(Party::Tenant(tenant));
+        let peers = blobs.peers().acting_for(QuotaOwner::Tenant(tenant));
         let (key, draft) = peers.with_store(write).await.map_err(BlobError::from)??;
         let staged = blobs.store_input(tenant, draft, false).await?;
         *input = InputFile::new(staged.digest(), key).reference();
@@ -134,7 +137,7 @@ impl From<BlobError> for TaskError {
                 }
                 other => other,
             },
-            BlobError::File(error @ FileError::NoRoom { .. }) => {
+            BlobError::File(error @ FileError::NoSpace { .. }) => {
                 table::STORAGE_REFUSALS.counter(&[]).increment(1);
                 Self::LimitReached(format!("the input does not fit on the leader's disk: {error}"))
             }

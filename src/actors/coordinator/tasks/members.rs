@@ -46,7 +46,7 @@ impl Members {
             let applied = reports.get(&member.id).map(|(report, _)| report.applied.0);
             let entries = applied.map(|applied| committed.saturating_sub(applied));
             all.lags.push(MemberLag { name: member.name.clone(), entries });
-            match member.standing {
+            match member.role {
                 MemberRole::Voter => all.voters += 1,
                 MemberRole::Learner => all.learners.push(member.name.clone()),
             }
@@ -55,14 +55,16 @@ impl Members {
                 continue;
             };
             all.listed.extend(report.facts.listed_coordinators);
-            all.findings.extend(report.facts.findings.into_iter().map(|it| it.of(&member.name)));
+            all.findings
+                .extend(report.facts.findings.into_iter().map(|finding| finding.of(&member.name)));
             if report.facts.disk_is_low && member.id != raft.node() {
                 all.low_disks.push(member.name);
             }
         }
         // A node that is joining is not among the members yet.
         if let Some((own, _)) = reports.remove(&raft.node()) {
-            all.findings.extend(own.facts.findings.into_iter().map(|it| it.of(&own.name)));
+            all.findings
+                .extend(own.facts.findings.into_iter().map(|finding| finding.of(&own.name)));
         }
         all
     }
@@ -71,7 +73,8 @@ impl Members {
 impl TasksHandle {
     /// Tells all members which files this node cannot use, and how many coordinators it expects.
     pub fn announce(&self, config: &RaftConfig, files: FileChecks) {
-        let others = config.join.iter().filter(|it| **it != config.advertise_address).count();
+        let others =
+            config.join.iter().filter(|address| **address != config.advertise_address).count();
         let listed = config.peers.len().max(others + 1);
         self.parts.raft.service().add_facts(move |facts| {
             facts.listed_coordinators = Some(listed);

@@ -6,6 +6,7 @@
 
 mod activity;
 mod callers;
+mod capacity;
 mod checked_request;
 mod condition;
 mod deletion;
@@ -13,7 +14,7 @@ mod demand;
 mod events;
 mod job_changes;
 mod job_counts;
-mod key_standing;
+mod key_status;
 mod large_inputs;
 mod members;
 mod pins;
@@ -25,14 +26,13 @@ mod replay;
 mod restrictions;
 mod results;
 mod retry;
-mod room;
 mod stalls;
 mod submit;
 mod witness;
 
 use super::archivist::{ArchiveHealth, ArchivistHandle};
 use super::circuits::{circuit_of, is_visible};
-use super::disk_room::{DiskRoom, Shortage};
+use super::disk_space::{DiskSpace, Shortage};
 use super::files::{Blobs, KeyedMutex};
 use super::raft_node::{
     AsOf, Committed, Completeness, Consistency, LeadershipChanged, RaftNodeHandle, Subscriber,
@@ -42,7 +42,7 @@ use super::scheduler::SchedulerHandle;
 use super::verifier::{CheckError, CheckProof, VerifierHandle};
 use crate::coordinator::requirements::Requirements;
 use crate::runtime::{
-    AskError, CpuPool, Party, RequestLimit, Shares, Supervised, SupervisorHandle,
+    AskError, CpuPool, QuotaOwner, RequestLimit, Shares, Supervised, SupervisorHandle,
 };
 pub use activity::{Activity, TenantActivity};
 use actix::{Actor, AsyncContext as _, Context, Handler};
@@ -52,7 +52,7 @@ pub(crate) use checked_request::CheckedRequest;
 pub use condition::{Condition, Obstacle, Pauses, Refusal};
 use demand::{Demand, ended};
 use events::Streams;
-pub use events::{Changes, News, TaskChange};
+pub use events::{AttemptUpdate, Changes, TaskChange};
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 pub use job_changes::{JobChange, JobProgress};
@@ -68,7 +68,7 @@ use restrictions::restriction_view;
 pub use results::GetResults;
 pub use retry::Retry;
 use stalls::Watch;
-pub use stalls::{Overload, Patience, Stalls};
+pub use stalls::{Overload, Stalls, WaitLimits};
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
@@ -138,7 +138,7 @@ pub struct TasksParts {
     /// Reads the tasks that the ledger has deleted.
     pub archivist: ArchivistHandle,
     /// Whether this node's disk has room for more tasks.
-    pub room: DiskRoom,
+    pub capacity: DiskSpace,
     /// Threads that reduce small submissions.
     pub reducer: CpuPool,
     /// Threads that reduce large trees. These take seconds, and small submissions must not wait
@@ -153,8 +153,9 @@ pub struct TasksParts {
 
 impl Tasks {
     pub async fn launch(supervisor: &SupervisorHandle, parts: TasksParts) -> TasksHandle {
-        parts.raft.tell_of_disk(parts.room.clone());
-        let (waiters, demand) = (Waiters::default(), Arc::<Mutex<Demand>>::default());
+        parts.raft.tell_of_disk(parts.capacity.clone());
+        let waiters = Waiters::default();
+        let demand = Arc::<Mutex<Demand>>::default();
         let own = (parts.raft.clone(), Arc::clone(&demand), waiters.clone());
         let watch = Watch::new(parts.raft.clone());
         let watched = watch.clone();
@@ -294,12 +295,12 @@ impl TasksHandle {
             let by_key = || {
                 let key = name.parse::<Digest>().ok()?;
                 // Another tenant may have a circuit with the same key.
-                let is_it = |circuit: &&Circuit| {
+                let is_wanted = |circuit: &&Circuit| {
                     circuit.verifying_key == key && is_visible(tenant, &circuit.id)
                 };
                 let all = ledger.circuits().chain(ledger.former_keys());
                 // One circuit may have the key with its ceremony, and another without.
-                all.filter(is_it).min_by_key(|key| !self.parts.requirements.accepts(Some(key)))
+                all.filter(is_wanted).min_by_key(|key| !self.parts.requirements.accepts(Some(key)))
             };
             by_name.or_else(by_key).cloned()
         };
@@ -312,10 +313,13 @@ impl TasksHandle {
     /// The key with which a proof of this circuit was verified. Other circuits and other tenants
     /// may have the same key, with another name and origin.
     pub fn key_of_proof(&self, circuit: &CircuitId, key: Digest) -> Option<Circuit> {
-        let distance = |it: &&Circuit| (it.id != *circuit, it.id.tenant() != circuit.tenant());
+        let distance = |candidate: &&Circuit| {
+            (candidate.id != *circuit, candidate.id.tenant() != circuit.tenant())
+        };
         self.parts.raft.with_ledger(|ledger| {
             let all = ledger.circuits().chain(ledger.former_keys());
-            let nearest = all.filter(|it| it.verifying_key == key).min_by_key(distance)?;
+            let nearest =
+                all.filter(|candidate| candidate.verifying_key == key).min_by_key(distance)?;
             Some(Circuit { id: circuit.clone(), ..nearest.clone() })
         })
     }
@@ -329,7 +333,7 @@ impl TasksHandle {
             proof: request.proof,
             public_inputs: request.public_inputs,
         };
-        match self.parts.verifier.check_for(Party::Tenant(request.tenant), check).await {
+        match self.parts.verifier.check_for(QuotaOwner::Tenant(request.tenant), check).await {
             Ok(verdict) => Ok(verdict.is_valid),
             Err(CheckError::Refused(refused)) => Err(TaskError::BadProof(refused)),
             Err(error @ (CheckError::Job(_) | CheckError::Ask(_))) => {
@@ -366,8 +370,11 @@ impl TasksHandle {
                     worker: worker.clone(),
                     restriction: restriction_view(ledger, worker),
                     held: ledger.leases_of(&worker.id),
-                    paused: paused.iter().position(is_this).map(|place| paused.swap_remove(place)),
-                    paused_circuits: circuits.extract_if(.., |(_, it)| is_this(it)).collect(),
+                    paused: paused
+                        .iter()
+                        .position(is_this)
+                        .map(|position| paused.swap_remove(position)),
+                    paused_circuits: circuits.extract_if(.., |(_, pause)| is_this(pause)).collect(),
                     gpus: gpus
                         .extract_if(.., |(id, _)| *id == worker.id)
                         .map(|(_, gpu)| gpu)
@@ -380,27 +387,30 @@ impl TasksHandle {
     }
 
     /// Begins to watch whether waiting work advances.
-    pub fn watching(self, patience: Patience) -> Self {
-        self.watch.begin(patience);
-        self.callers.announce(&self.parts.raft, patience.for_work());
-        self.demand.lock().wait_ms = millis(patience.wait);
+    pub fn watching(self, wait_limit: WaitLimits) -> Self {
+        self.watch.begin(wait_limit);
+        self.callers.announce(&self.parts.raft, wait_limit.for_work());
+        self.demand.lock().wait_ms = millis(wait_limit.wait);
         self
     }
 
     /// The node's health. This is answered without a leader, too.
     pub async fn health(&self) -> Result<HealthView, TaskError> {
-        let TasksParts { raft, scheduler, archivist, room, .. } = &*self.parts;
+        let TasksParts { raft, scheduler, archivist, capacity: space, .. } = &*self.parts;
         // The Raft node must not be asked while the ledger is locked.
-        let (raft_view, fleet) = (raft_view(raft, &self.parts.node_id), raft.fleet());
-        let (archive, shortage) = (archivist.health(), room.shortage());
+        let raft_view = raft_view(raft, &self.parts.node_id);
+        let fleet = raft.fleet();
+        let archive = archivist.health();
+        let shortage = space.shortage();
         let paused = self.paused_workers();
         let now = raft.now();
         self.read(|ledger| {
             let (mut workers, capacity) = count_workers(ledger);
             workers.suspect = scheduler.suspect_workers();
             // A pause outlasts its worker.
-            let paused = paused.iter().filter_map(|it| ledger.worker(&it.worker));
-            workers.paused = paused.filter(|it| it.state == WorkerState::Active).count() as u64;
+            let paused = paused.iter().filter_map(|pause| ledger.worker(&pause.worker));
+            workers.paused =
+                paused.filter(|worker| worker.state == WorkerState::Active).count() as u64;
             HealthView {
                 coordinator_id: self.parts.coordinator_id.clone(),
                 raft: raft_view,
@@ -500,28 +510,29 @@ fn rejection_error(rejection: Rejection) -> TaskError {
 }
 
 /// The archive, as the ledger and this node see it.
-fn archive_view(standing: &ArchiveStatus, health: ArchiveHealth) -> ArchiveView {
-    let is_unwanted = health.is_configured && standing.policy.is_none();
+fn archive_view(status: &ArchiveStatus, health: ArchiveHealth) -> ArchiveView {
+    let is_unwanted = health.is_configured && status.policy.is_none();
     let unwanted =
         is_unwanted.then(|| "the leader does not archive: it may lack a database".to_owned());
-    let is_missing = !health.is_configured && standing.policy.is_some();
+    let is_missing = !health.is_configured && status.policy.is_some();
     let missing = is_missing.then(|| ArchiveHealth::NO_DATABASE.to_owned());
     // Without a database, the archivist may not have noticed yet that the archive was turned off.
-    let hindrance = health.hindrance.filter(|_| health.is_configured || standing.policy.is_some());
+    let blocker = health.blocker.filter(|_| health.is_configured || status.policy.is_some());
     ArchiveView {
         is_configured: health.is_configured,
-        lag: standing.lag,
-        lag_max: standing.policy.map_or(0, |policy| policy.backlog_max),
+        lag: status.lag,
+        lag_max: status.policy.map_or(0, |policy| policy.backlog_max),
         is_up: health.error.is_none(),
-        error: missing.or(hindrance).or(health.error).or(unwanted),
-        upkeep_error: health.upkeep_error,
+        error: missing.or(blocker).or(health.error).or(unwanted),
+        maintenance_error: health.maintenance_error,
     }
 }
 
 /// Counts the workers by state, the leases that active workers may hold, and the leases that are
 /// held.
 fn count_workers(ledger: &Ledger) -> (WorkersView, CapacityView) {
-    let (mut workers, mut capacity) = (WorkersView::default(), CapacityView::default());
+    let mut workers = WorkersView::default();
+    let mut capacity = CapacityView::default();
     for worker in ledger.workers() {
         workers.total += 1;
         match worker.state {
@@ -592,7 +603,8 @@ impl Statement {
     /// What the ledger needs to compare a request with an earlier task. It names no files, so it
     /// cannot become a task.
     pub(crate) fn repeating(circuit: CircuitId, public_inputs: Vec<Digest>) -> Self {
-        let (constraints, inputs) = (Digest([0; 32]), Vec::new());
+        let constraints = Digest([0; 32]);
+        let inputs = Vec::new();
         let input = UserInput { constraints, generator: None, symbols: None, inputs };
         Self::User { circuit, input, public_inputs }
     }
@@ -671,14 +683,14 @@ pub struct ListTasks {
     pub tenant: TenantId,
     pub filter: TaskFilter,
     /// Where the previous page ended.
-    pub before: Option<ListPlace>,
+    pub before: Option<ListPosition>,
     pub limit: u16,
     pub consistency: Consistency,
 }
 
 /// Where a page of a list begins. The task at this position is not part of the page.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct ListPlace {
+pub struct ListPosition {
     /// The epoch of an earlier cluster whose tasks are in the same archive. `None` means this
     /// cluster.
     pub epoch: Option<i64>,
@@ -691,7 +703,7 @@ pub struct ListPlace {
 pub struct TaskList {
     pub tasks: Vec<Task>,
     /// Where the next page begins. `None` on the last page.
-    pub next_before: Option<ListPlace>,
+    pub next_before: Option<ListPosition>,
     pub as_of: AsOf,
 }
 
@@ -779,7 +791,7 @@ pub struct ArchiveView {
     pub error: Option<String>,
     /// Why old tasks are not deleted from the archive, or the coordinators not recorded in it,
     /// although it accepts finished tasks.
-    pub upkeep_error: Option<String>,
+    pub maintenance_error: Option<String>,
 }
 
 /// Raft's state, as this node sees it.
@@ -948,7 +960,7 @@ mod tests {
     #[test]
     fn an_archive_that_was_turned_off_reports_no_earlier_hindrance() {
         let hindered = ArchiveHealth {
-            hindrance: Some(ArchiveHealth::NO_DATABASE.to_owned()),
+            blocker: Some(ArchiveHealth::NO_DATABASE.to_owned()),
             ..ArchiveHealth::default()
         };
         let mut status = Ledger::default().archive();

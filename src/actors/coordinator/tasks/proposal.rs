@@ -1,9 +1,9 @@
 //! The command that submits tasks, and the client's answer after the ledger has decided on it.
 
+use super::capacity::{Capacity, groups};
 use super::large_inputs::Staged;
 use super::refusals::{CircuitReplaced, Stored, internal};
 use super::replay::KeyedInputs;
-use super::room::{Room, groups};
 use super::{AcceptedBatch, REQUEST_LIMIT, TaskError, TasksHandle, propose_error};
 use crate::coordinator::circuits::outputs_of;
 use crate::coordinator::raft_node::{Decided, TakeDecision, leading_term};
@@ -21,7 +21,8 @@ impl TasksHandle {
         keyed: &[KeyedInputs],
         mut staged: Staged,
     ) -> Result<Stored<AcceptedBatch>, TaskError> {
-        let (raft, room) = (&self.parts.raft, self.admit(&all)?);
+        let raft = &self.parts.raft;
+        let capacity = self.admit(&all)?;
         let first = all.first().ok_or_else(|| internal("there is no task to propose"))?;
         let id = first.id;
         let is_too_short = first.options.deadline_ms.is_some_and(|allowed_ms| {
@@ -44,10 +45,10 @@ impl TasksHandle {
             .iter()
             .filter(|inputs| !inputs.is_replay)
             .for_each(|inputs| self.tag(&mut all, inputs));
-        let (sender, answer) = oneshot::channel();
+        let (sender, response) = oneshot::channel();
         // This runs even if the client has left, and so keeps the blobs of accepted tasks.
         let take = move |decided| {
-            let accepted = accepted(id, room, decided);
+            let accepted = accepted(id, capacity, decided);
             if matches!(accepted, Ok(Ok(_))) {
                 staged.inputs.iter_mut().for_each(|(_, input)| input.note_submitted());
             }
@@ -57,8 +58,9 @@ impl TasksHandle {
         let mut commands: Vec<(Command, TakeDecision)> = vec![(command(all), Box::new(take))];
         commands.extend(lease);
         raft.propose_together(commands);
-        let answer = tokio::time::timeout(REQUEST_LIMIT, answer).await.ok().and_then(Result::ok);
-        answer.unwrap_or_else(|| {
+        let response =
+            tokio::time::timeout(REQUEST_LIMIT, response).await.ok().and_then(Result::ok);
+        response.unwrap_or_else(|| {
             let reason = "the task service did not answer".to_owned();
             Err(TaskError::OutcomeUnknown { task: Some(id), reason })
         })
@@ -66,7 +68,7 @@ impl TasksHandle {
 
     /// Gives the first task of a new idempotency key the tag of its group's inputs.
     fn tag(&self, all: &mut [NewTask], inputs: &KeyedInputs) {
-        let rest = all.get_mut(inputs.place..).unwrap_or_default();
+        let rest = all.get_mut(inputs.position..).unwrap_or_default();
         let group = groups(rest).next().unwrap_or_default();
         let are_kept = group.iter().all(|new| new.options.keeps_inputs);
         if let Some(first) = rest.first_mut() {
@@ -82,7 +84,7 @@ impl TasksHandle {
     }
 
     /// Makes the refusals that the ledger cannot make. None of them stops a retry.
-    fn admit(&self, all: &[NewTask]) -> Result<Room, TaskError> {
+    fn admit(&self, all: &[NewTask]) -> Result<Capacity, TaskError> {
         let raft = &self.parts.raft;
         let is_new = |group: &&[NewTask]| {
             let key =
@@ -102,7 +104,7 @@ impl TasksHandle {
             }
         }
         let input_bytes = new.iter().map(|new| new.sealed_input.len() as u64).sum();
-        Ok(Room { tasks: new.len() as u64, input_bytes })
+        Ok(Capacity { tasks: new.len() as u64, input_bytes })
     }
 }
 
@@ -116,14 +118,14 @@ fn command(all: Vec<NewTask>) -> Command {
 
 fn accepted(
     id: TaskId,
-    room: Room,
+    capacity: Capacity,
     decided: Result<Decided, ProposeError>,
 ) -> Result<Stored<AcceptedBatch>, TaskError> {
     let decided = decided.map_err(|error| propose_error(error, Some(id)))?;
     if matches!(decided.reply, Err(Rejection::CircuitUnknown)) {
         return Ok(Err(CircuitReplaced));
     }
-    match decided.reply.map_err(|rejection| room.error(rejection))? {
+    match decided.reply.map_err(|rejection| capacity.error(rejection))? {
         Reply::Submitted(tasks) => Ok(Ok(AcceptedBatch { tasks, commit_index: decided.index })),
         _ => Err(internal("the ledger returned no task id")),
     }

@@ -6,20 +6,20 @@
 
 use super::condition::Obstacle;
 use super::{
-    AwaitTask, GetTask, ListPlace, ListTasks, REQUEST_LIMIT, REQUESTS_MAX, TaskError, TaskList,
+    AwaitTask, GetTask, ListPosition, ListTasks, REQUEST_LIMIT, REQUESTS_MAX, TaskError, TaskList,
     TaskView, TasksHandle,
 };
 use crate::coordinator::archivist::ReadingError;
 use crate::coordinator::circuits::hide_unproven_outputs;
 use crate::coordinator::raft_node::{AsOf, BodyError, Consistency};
-use crate::runtime::{Party, Share, Shares};
+use crate::runtime::{QuotaOwner, Share, Shares};
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use tokio::sync::Notify;
 use tokio::sync::futures::OwnedNotified;
 use tokio::time::{Instant, timeout_at};
-use zkpnet_archive::{ArchivePlace, ArchivedTask};
+use zkpnet_archive::{ArchivePosition, ArchivedTask};
 use zkpnet_ledger::{
     ArchiveStatus, BodyKey, Ledger, Outlook, Task, TaskFilter, TaskId, TaskPage, TaskState,
     TaskStatus, Tenant, TenantId, UnixMillis,
@@ -32,7 +32,7 @@ const SEQUENCE_MAX: u64 = i64::MAX as u64;
 /// progress. The lower limit keeps waiting clients from blocking others.
 const WAITING_MAX: usize = REQUESTS_MAX / 4;
 
-type PlacedList = (TaskList, Vec<ListPlace>);
+type PositionedList = (TaskList, Vec<ListPosition>);
 
 /// A task with its prospects.
 pub struct Explanation {
@@ -80,13 +80,14 @@ impl TasksHandle {
 
     /// Returns a task with its prospects.
     pub async fn explain(&self, request: GetTask) -> Result<(Task, Outlook), TaskError> {
-        self.explanation(request).await.map(|it| (it.task, it.outlook))
+        self.explanation(request).await.map(|explanation| (explanation.task, explanation.outlook))
     }
 
     pub async fn explanation(&self, request: GetTask) -> Result<Explanation, TaskError> {
         self.run(REQUEST_LIMIT, async {
             let GetTask { tenant, task: id, consistency } = request;
-            let (now, reported) = (self.parts.raft.now(), self.reported());
+            let now = self.parts.raft.now();
+            let reported = self.reported();
             let fleet = &reported.fleet;
             let find = |ledger: &Ledger| {
                 let task = ledger.task_of(tenant, id)?;
@@ -123,16 +124,19 @@ impl TasksHandle {
     /// A page of a list. It comes from the ledger as far as that is sufficient, then from both,
     /// then from the archive.
     pub async fn list(&self, request: ListTasks) -> Result<TaskList, TaskError> {
-        Ok(self.list_with_places(request).await?.0)
+        Ok(self.list_with_positions(request).await?.0)
     }
 
     /// Also returns for each task the `before` of a page that begins with it.
-    pub async fn list_with_places(&self, request: ListTasks) -> Result<PlacedList, TaskError> {
-        let (mut list, places) = self.run(REQUEST_LIMIT, self.page(request)).await?;
+    pub async fn list_with_positions(
+        &self,
+        request: ListTasks,
+    ) -> Result<PositionedList, TaskError> {
+        let (mut list, positions) = self.run(REQUEST_LIMIT, self.page(request)).await?;
         for task in &mut list.tasks {
             self.parts.raft.with_ledger(|ledger| hide_unproven_outputs(ledger, task));
         }
-        Ok((list, places))
+        Ok((list, positions))
     }
 
     /// Notes that a response has the task's proof. From then on, the task may have to make room.
@@ -164,7 +168,8 @@ impl TasksHandle {
         id: TaskId,
         consistency: Consistency,
     ) -> Result<TaskView, TaskError> {
-        let (now, memory_max) = (self.parts.raft.now(), self.parts.raft.fleet().worker_memory_max);
+        let now = self.parts.raft.now();
+        let memory_max = self.parts.raft.fleet().worker_memory_max;
         let find = |ledger: &Ledger| {
             let found = ledger.task_of(tenant, id).map(|task| {
                 let waiting_for = ledger.waiting_for(task, now, memory_max);
@@ -174,10 +179,10 @@ impl TasksHandle {
             });
             (found, ledger.archive())
         };
-        let answer = self.parts.raft.query(find, consistency).await.map_err(read_error)?;
-        let (found, standing) = answer.value;
+        let response = self.parts.raft.query(find, consistency).await.map_err(read_error)?;
+        let (found, status) = response.value;
         let Some((task, waiting_for, queue_position)) = found else {
-            return self.archived_view(tenant, id, answer.as_of, standing).await;
+            return self.archived_view(tenant, id, response.as_of, status).await;
         };
         let mut proof = None;
         if matches!(task.state, TaskState::Completed { .. }) {
@@ -193,10 +198,10 @@ impl TasksHandle {
                 })?;
             if proof.is_none() {
                 // Retention has deleted the proof between the two reads.
-                return self.archived_view(tenant, id, answer.as_of, standing).await;
+                return self.archived_view(tenant, id, response.as_of, status).await;
             }
         }
-        Ok(TaskView { task, proof, waiting_for, queue_position, as_of: answer.as_of })
+        Ok(TaskView { task, proof, waiting_for, queue_position, as_of: response.as_of })
     }
 
     /// When the tenant was created. The archive may have older tasks under its number: those of
@@ -208,10 +213,10 @@ impl TasksHandle {
 
     /// Fails if this coordinator has no database, but the others archive to one. This coordinator
     /// then cannot tell whether a task exists.
-    fn check_database(&self, standing: ArchiveStatus) -> Result<(), TaskError> {
+    fn check_database(&self, status: ArchiveStatus) -> Result<(), TaskError> {
         if !self.parts.archivist.is_configured()
-            && standing.policy.is_some()
-            && standing.newest_forgotten > 0
+            && status.policy.is_some()
+            && status.newest_forgotten > 0
         {
             let reason =
                 "the cluster has an archive, and this coordinator has no database configured";
@@ -220,11 +225,11 @@ impl TasksHandle {
         Ok(())
     }
 
-    pub(super) async fn page(&self, request: ListTasks) -> Result<PlacedList, TaskError> {
+    pub(super) async fn page(&self, request: ListTasks) -> Result<PositionedList, TaskError> {
         let ListTasks { tenant, filter, before, limit, consistency } = request;
-        let place = before.unwrap_or_default();
-        let sequence = place.sequence.filter(|_| place.epoch.is_none());
-        let reads_ledger = place.epoch.is_none();
+        let position = before.unwrap_or_default();
+        let sequence = position.sequence.filter(|_| position.epoch.is_none());
+        let reads_ledger = position.epoch.is_none();
         let question = |ledger: &Ledger| {
             let page = if reads_ledger {
                 ledger.list(tenant, &filter, sequence, usize::from(limit))
@@ -233,25 +238,26 @@ impl TasksHandle {
             };
             (page, ledger.archive())
         };
-        let answer = self.parts.raft.query(question, consistency).await.map_err(read_error)?;
-        let ((page, standing), as_of) = (answer.value, answer.as_of);
-        let newest_forgotten = standing.newest_forgotten;
+        let response = self.parts.raft.query(question, consistency).await.map_err(read_error)?;
+        let (page, status) = response.value;
+        let as_of = response.as_of;
+        let newest_forgotten = status.newest_forgotten;
         let is_enough = page.next_before.is_some_and(|floor| floor > newest_forgotten)
             || filter.status.is_some_and(TaskStatus::is_open);
         if !is_enough {
-            self.check_database(standing)?;
+            self.check_database(status)?;
         }
         if !self.parts.archivist.is_configured() || is_enough {
             let next_before =
-                page.next_before.map(|before| ListPlace { epoch: None, sequence: Some(before) });
+                page.next_before.map(|before| ListPosition { epoch: None, sequence: Some(before) });
             return Ok(in_own_epoch(TaskList { tasks: page.tasks, next_before, as_of }));
         }
-        match self.archived_page(tenant, &filter, place, limit).await {
+        match self.archived_page(tenant, &filter, position, limit).await {
             Ok((own, rows)) => {
                 let left_out = self.left_out(own, &rows);
                 let (merged, next_before) = merge(own, page, rows, left_out, usize::from(limit));
-                let (places, tasks) = merged.into_iter().unzip();
-                Ok((TaskList { tasks, next_before, as_of }, places))
+                let (positions, tasks) = merged.into_iter().unzip();
+                Ok((TaskList { tasks, next_before, as_of }, positions))
             }
             Err(error) => {
                 // Tasks that are newer than every deleted one are known without the archive.
@@ -261,7 +267,7 @@ impl TasksHandle {
                     return Err(unreadable(&error));
                 }
                 let next_before =
-                    Some(ListPlace { epoch: None, sequence: Some(newest_forgotten + 1) });
+                    Some(ListPosition { epoch: None, sequence: Some(newest_forgotten + 1) });
                 Ok(in_own_epoch(TaskList { tasks, next_before, as_of }))
             }
         }
@@ -272,7 +278,7 @@ impl TasksHandle {
     fn left_out(&self, own_epoch: i64, rows: &[ArchivedTask]) -> BTreeSet<TaskId> {
         self.parts.raft.with_ledger(|ledger| {
             let is_left_out = |row: &&ArchivedTask| {
-                row.place.epoch != own_epoch && ledger.task(row.task.id).is_some()
+                row.position.epoch != own_epoch && ledger.task(row.task.id).is_some()
                     || ledger.is_being_deleted(row.task.tenant, row.task.id)
             };
             rows.iter().filter(is_left_out).map(|row| row.task.id).collect()
@@ -284,15 +290,15 @@ impl TasksHandle {
         &self,
         tenant: TenantId,
         filter: &TaskFilter,
-        place: ListPlace,
+        position: ListPosition,
         limit: u16,
     ) -> Result<(i64, Vec<ArchivedTask>), ReadingError> {
         // Without an epoch no task of this cluster was ever archived. The same database may still
         // hold tasks of earlier clusters.
         let own = self.parts.archivist.epoch().await?.unwrap_or(i64::MAX);
-        let from = ArchivePlace {
-            epoch: place.epoch.unwrap_or(own),
-            sequence: place.sequence.unwrap_or(SEQUENCE_MAX).min(SEQUENCE_MAX),
+        let from = ArchivePosition {
+            epoch: position.epoch.unwrap_or(own),
+            sequence: position.sequence.unwrap_or(SEQUENCE_MAX).min(SEQUENCE_MAX),
         };
         let since = filter.since.max(self.exists_since(tenant));
         let filter = TaskFilter { since, ..filter.clone() };
@@ -305,12 +311,12 @@ impl TasksHandle {
         tenant: TenantId,
         id: TaskId,
         as_of: AsOf,
-        standing: ArchiveStatus,
+        status: ArchiveStatus,
     ) -> Result<TaskView, TaskError> {
         if self.parts.raft.with_ledger(|ledger| ledger.is_being_deleted(tenant, id)) {
             return Err(TaskError::UnknownTask(id));
         }
-        self.check_database(standing)?;
+        self.check_database(status)?;
         let found = self.parts.archivist.task(tenant, id).await;
         let since = self.exists_since(tenant);
         let is_own = |found: &ArchivedTask| Some(found.task.created_at) >= since;
@@ -343,10 +349,10 @@ fn unreadable(error: &ReadingError) -> TaskError {
     TaskError::ArchiveUnavailable(reason.to_owned())
 }
 
-fn in_own_epoch(list: TaskList) -> PlacedList {
-    let place = |task: &Task| ListPlace { epoch: None, sequence: Some(task.sequence + 1) };
-    let places = list.tasks.iter().map(place).collect();
-    (list, places)
+fn in_own_epoch(list: TaskList) -> PositionedList {
+    let position = |task: &Task| ListPosition { epoch: None, sequence: Some(task.sequence + 1) };
+    let positions = list.tasks.iter().map(position).collect();
+    (list, positions)
 }
 
 /// Merges a page of the ledger and a page of the archive, newest first. Each page is complete only
@@ -358,25 +364,27 @@ fn merge(
     rows: Vec<ArchivedTask>,
     mut known: BTreeSet<TaskId>,
     limit: usize,
-) -> (Vec<(ListPlace, Task)>, Option<ListPlace>) {
+) -> (Vec<(ListPosition, Task)>, Option<ListPosition>) {
     let from_ledger = page.next_before.map(|floor| (own_epoch, floor));
     // If the archive's page is full, more tasks may follow directly after its last row.
     let of_archive = rows
         .last()
         .filter(|_| rows.len() >= limit)
-        .map(|row| (row.place.epoch, row.place.sequence));
+        .map(|row| (row.position.epoch, row.position.sequence));
     let floor = from_ledger.max(of_archive);
     known.extend(page.tasks.iter().map(|task| task.id));
     let kept = page.tasks.into_iter().map(|task| ((own_epoch, task.sequence), task));
     let rows = rows.into_iter().filter(|row| !known.contains(&row.task.id));
-    let rows = rows.map(|row| ((row.place.epoch, row.place.sequence), row.task));
-    let mut all: Vec<((i64, u64), Task)> =
-        kept.chain(rows).filter(|(place, _)| floor.is_none_or(|floor| *place >= floor)).collect();
+    let rows = rows.map(|row| ((row.position.epoch, row.position.sequence), row.task));
+    let mut all: Vec<((i64, u64), Task)> = kept
+        .chain(rows)
+        .filter(|(position, _)| floor.is_none_or(|floor| *position >= floor))
+        .collect();
     all.sort_by(|(a, _), (b, _)| b.cmp(a));
     let is_cut = all.len() > limit;
     all.truncate(limit);
-    let next = if is_cut { all.last().map(|(place, _)| *place) } else { floor };
-    let below = |(epoch, sequence): (i64, u64)| ListPlace {
+    let next = if is_cut { all.last().map(|(position, _)| *position) } else { floor };
+    let below = |(epoch, sequence): (i64, u64)| ListPosition {
         epoch: Some(epoch).filter(|epoch| *epoch != own_epoch),
         sequence: Some(sequence),
     };
@@ -414,7 +422,7 @@ pub(super) struct Waiting {
 
 impl Waiters {
     pub(super) fn enter(&self, tenant: TenantId, task: TaskId) -> Result<Waiting, TaskError> {
-        let slot = self.slots.take(Party::Tenant(tenant)).map_err(|_| {
+        let slot = self.slots.take(QuotaOwner::Tenant(tenant)).map_err(|_| {
             TaskError::Overloaded("too many requests wait for a task; ask without `wait`".into())
         })?;
         let mut by_task = self.by_task.lock();
@@ -466,7 +474,8 @@ mod tests {
 
     #[test]
     fn one_client_cannot_wait_without_end_for_one_task() {
-        let (waiters, task) = (Waiters::default(), TaskId(uuid::Uuid::nil()));
+        let waiters = Waiters::default();
+        let task = TaskId(uuid::Uuid::nil());
         let enter = |tenant| waiters.enter(TenantId(tenant), task);
         let mut waiting: Vec<_> = (0..WAITING_MAX).map(|_| enter(1)).collect();
         assert!(waiting.iter().all(Result::is_ok));
@@ -503,8 +512,9 @@ mod tests {
             let completeness = Completeness::Continuous;
             (task, Committed { index: LogIndex(1), events, completeness })
         };
-        let ((trapped, trapped_end), (task, its_end)) = (end(1), end(2));
-        let [first, second] = [trapped, task].map(|it| waiters.enter(TenantId(1), it).unwrap());
+        let (trapped, trapped_end) = end(1);
+        let (task, its_end) = end(2);
+        let [first, second] = [trapped, task].map(|id| waiters.enter(TenantId(1), id).unwrap());
         // The first actor wakes all, too. It starts on its own thread, after a while.
         let started = second.woken();
         let tasks = move || Tasks {

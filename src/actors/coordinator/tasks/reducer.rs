@@ -3,7 +3,7 @@
 
 use super::refusals::internal;
 use super::{MerkleRoot, Statement, TaskError, TasksHandle};
-use crate::runtime::{CpuPool, JobError, Party};
+use crate::runtime::{CpuPool, JobError, QuotaOwner};
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, VecDeque};
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -29,18 +29,18 @@ impl TasksHandle {
     /// submission, because it takes as much memory and time.
     pub async fn merkle_root(
         &self,
-        party: Party,
+        quota_owner: QuotaOwner,
         leaves: Vec<Bytes32>,
         leaf_index: Option<u64>,
     ) -> Result<MerkleRoot, TaskError> {
-        let place = self.submission_slot(party)?;
+        let position = self.submission_slot(quota_owner)?;
         let leaves = Zeroizing::new(leaves);
         let parts = &self.parts;
         let pool =
             if leaves.len() <= QUICK_LEAVES_MAX { &parts.reducer } else { &parts.tree_builder };
-        let pool = pool.acting_for(party);
+        let pool = pool.acting_for(quota_owner);
         let work = pool.run_soon(START_LIMIT, move || {
-            let _place = place;
+            let _position = position;
             let tree = MerkleTree::new(&leaves).map_err(|error| merkle_error(&error))?;
             let path = leaf_index.map(|index| tree.path(index)).transpose();
             let path = path.map_err(|error| merkle_error(&error))?;
@@ -126,7 +126,8 @@ impl Reducer {
         tenant: TenantId,
         trees: Vec<Tree>,
     ) -> Result<oneshot::Receiver<Reductions>, TaskError> {
-        let (reducer, pool) = (self.clone(), self.pool.acting_for(Party::Tenant(tenant)));
+        let reducer = self.clone();
+        let pool = self.pool.acting_for(QuotaOwner::Tenant(tenant));
         // The lock is held until the submission is queued, because the job looks for it there.
         let mut waiting = self.waiting.lock();
         let queued = pool.queue(move || reducer.reduce_waiting(tenant));
@@ -143,7 +144,8 @@ impl Reducer {
     /// Each submission queues a job, and each job takes as many submissions as it may. So many jobs
     /// find nothing to do.
     fn reduce_waiting(&self, tenant: TenantId) {
-        let (mut all, mut replies) = (Vec::new(), Vec::new());
+        let mut all = Vec::new();
+        let mut replies = Vec::new();
         for Waiting { trees, queued, reply } in self.take(tenant) {
             if queued.elapsed() <= START_LIMIT && !reply.is_closed() {
                 replies.push((trees.len(), reply));
@@ -199,7 +201,7 @@ fn reduce_all(data_key: &DataKey, all: &[Tree]) -> Reductions {
 
 /// The size in bytes of a circuit's longest input. All inputs are padded to it, because the length
 /// of a sealed input must not reveal the depth of the tree or the position of the leaf.
-const fn room(circuit: &CircuitSpec) -> usize {
+const fn capacity(circuit: &CircuitSpec) -> usize {
     // The leaf and its siblings. The index, the lengths and the frame take less than 64 bytes.
     32 * (circuit.depth as usize + 1) + 64
 }
@@ -218,7 +220,7 @@ fn seal(
     // cost.
     let circuit = CircuitId::new(spec.name).map_err(internal)?;
     let encoded = Zeroizing::new(zkpnet_base::codec::encode(&input).map_err(internal)?);
-    let sealed = data_key.seal_input(tree.task, &encoded, room(spec), &tree.options);
+    let sealed = data_key.seal_input(tree.task, &encoded, capacity(spec), &tree.options);
     Ok(Reduced { circuit, root: Digest(*root.as_bytes()), sealed_input: sealed.map_err(internal)? })
 }
 
@@ -301,7 +303,7 @@ mod tests {
         let reducer = Reducer::new(pool.clone(), DataKey::from_bytes(&[7; 32]));
         let (release, blocked) = std::sync::mpsc::channel::<()>();
         let (started, has_started) = std::sync::mpsc::channel();
-        let busy = pool.acting_for(Party::Tenant(TenantId(1)));
+        let busy = pool.acting_for(QuotaOwner::Tenant(TenantId(1)));
         busy.queue(move || _ = (started.send(()), blocked.recv())).unwrap();
         has_started.recv().unwrap();
         let queue =

@@ -19,19 +19,19 @@ impl From<CircuitReplaced> for TaskError {
 #[error("{error}")]
 pub(crate) struct BatchError {
     /// The submission that is wrong, from 0. `None` if the reason is the batch as a whole.
-    pub(crate) place: Option<usize>,
+    pub(crate) position: Option<usize>,
     pub(crate) error: TaskError,
 }
 
 impl From<TaskError> for BatchError {
     fn from(error: TaskError) -> Self {
-        Self { place: None, error }
+        Self { position: None, error }
     }
 }
 
 impl BatchError {
-    pub(super) fn at(place: usize) -> impl Fn(TaskError) -> Self {
-        move |error| Self { place: Some(place), error }
+    pub(super) fn at(position: usize) -> impl Fn(TaskError) -> Self {
+        move |error| Self { position: Some(position), error }
     }
 }
 

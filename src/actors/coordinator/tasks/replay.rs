@@ -15,7 +15,7 @@ pub(super) struct KeyedInputs {
     /// The id that the key's first task gets if it is new.
     task: TaskId,
     /// The place of that task in its request.
-    pub(super) place: usize,
+    pub(super) position: usize,
     /// The earlier task that was found to have the same inputs.
     confirmed: Option<TaskId>,
     pub(super) digest: InputDigest,
@@ -27,20 +27,20 @@ pub(super) struct KeyedInputs {
 impl KeyedInputs {
     pub(super) fn new(task: TaskId, key: &IdempotencyKey, inputs: &[InputDigest]) -> Self {
         let digest = InputDigest::under_key(key, inputs.iter());
-        Self { task, place: 0, confirmed: None, digest, key: key.clone(), is_replay: false }
+        Self { task, position: 0, confirmed: None, digest, key: key.clone(), is_replay: false }
     }
 
     /// One for each idempotency key, which also covers the following requests that have none.
     pub(super) fn of_all(all: &[CheckedRequest]) -> Vec<Self> {
-        let mut next_place = 0;
+        let mut next_position = 0;
         let of_group = |group: &[CheckedRequest]| {
-            let place = next_place;
-            next_place += group.len();
+            let position = next_position;
+            next_position += group.len();
             let first = group.first()?;
             let key = first.key.as_ref()?;
             let inputs: Vec<_> = group.iter().map(CheckedRequest::input_digest).collect();
             let is_replay = group.iter().any(|new| new.statement.is_repeating());
-            Some(Self { place, is_replay, ..Self::new(first.id, key, &inputs) })
+            Some(Self { position, is_replay, ..Self::new(first.id, key, &inputs) })
         };
         all.chunk_by(|_, next| next.key.is_none()).filter_map(of_group).collect()
     }
@@ -79,10 +79,10 @@ impl TasksHandle {
     ) -> Result<(), BatchError> {
         let Ok(AcceptedBatch { tasks, .. }) = stored else { return Ok(()) };
         for inputs in keyed {
-            let Some(&answer) = tasks.get(inputs.place) else { continue };
-            self.confirm_inputs(tenant, inputs, answer)
+            let Some(&response) = tasks.get(inputs.position) else { continue };
+            self.confirm_inputs(tenant, inputs, response)
                 .await
-                .map_err(BatchError::at(inputs.place))?;
+                .map_err(BatchError::at(inputs.position))?;
         }
         Ok(())
     }
@@ -91,15 +91,15 @@ impl TasksHandle {
         &self,
         tenant: TenantId,
         inputs: &KeyedInputs,
-        answer: TaskId,
+        response: TaskId,
     ) -> Result<(), TaskError> {
-        if answer == inputs.task || inputs.confirmed == Some(answer) {
+        if response == inputs.task || inputs.confirmed == Some(response) {
             return Ok(());
         }
         let raft = &self.parts.raft;
         let of_task = |task: &Task| (task.input_tag.clone(), task.mismatches);
         let (tag, mismatches) =
-            raft.with_ledger(|ledger| ledger.task(answer).map(of_task)).unwrap_or_default();
+            raft.with_ledger(|ledger| ledger.task(response).map(of_task)).unwrap_or_default();
         if mismatches >= MISMATCHES_MAX {
             return Err(TaskError::IdempotencyConflict);
         }
@@ -109,12 +109,12 @@ impl TasksHandle {
             return if is_generated(&inputs.key) {
                 Ok(())
             } else {
-                Err(TaskError::NotComparable(answer))
+                Err(TaskError::NotComparable(response))
             };
         };
         // A match takes the same path as a mismatch. Otherwise a guess that the ledger has not
         // counted could be told right or wrong by its error or its duration.
-        let decided = raft.propose(Command::Replay { task: answer, has_same_inputs });
+        let decided = raft.propose(Command::Replay { task: response, has_same_inputs });
         match decided.await.map_err(|error| propose_error(error, None))?.reply {
             Ok(_) => Ok(()),
             Err(Rejection::UnknownTask(_)) => {

@@ -21,7 +21,8 @@ impl TasksHandle {
         self.run(limit, async {
             let GetResults { tenant, tasks, limit } = request;
             let deadline = Instant::now() + limit;
-            let (mut views, mut consistency) = (Vec::new(), Consistency::Linearizable);
+            let mut views = Vec::new();
+            let mut consistency = Consistency::Linearizable;
             // The tasks are read one after the other. Those that have ended meanwhile need no wait.
             for task in tasks {
                 let limit = deadline.saturating_duration_since(Instant::now());

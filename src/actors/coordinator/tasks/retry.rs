@@ -11,7 +11,7 @@ use super::{GetTask, REQUEST_LIMIT, Statement, TaskError, TaskOptions, TasksHand
 use crate::coordinator::circuits::{check_listed, needs_input_list};
 use crate::coordinator::files::{BlobError, SpreadError};
 use crate::coordinator::raft_node::Consistency;
-use crate::runtime::Party;
+use crate::runtime::QuotaOwner;
 use zkpnet_base::telemetry::trace::TraceContext;
 use zkpnet_ledger::{
     BodyKey, CallerId, CheckInputs, Checked, IdempotencyKey, Ledger, Task, TaskId, TaskStatus,
@@ -78,7 +78,8 @@ impl TasksHandle {
         };
         let digest = Some(InputDigest::of_task(id));
         let new = CheckedRequest::new(statement, options, idempotency_key);
-        let (new_id, new) = (new.id, CheckedRequest { checked, digest, ..new });
+        let new_id = new.id;
+        let new = CheckedRequest { checked, digest, ..new };
         let stored = traced(&[new_id], request_span, self.submit_all(tenant, vec![new])).await?;
         let receipt = Receipt::of(new_id, stored)?;
         if receipt.accepted.task == id {
@@ -128,8 +129,9 @@ impl TasksHandle {
         input: &UserInput,
     ) -> Result<Statement, TaskError> {
         let circuit = task.circuit.clone();
-        let current = self.parts.raft.with_ledger(|it| it.user_circuit(&circuit).cloned());
-        let Some(current) = current.filter(|it| it.fingerprint() == fingerprint_of_files(input))
+        let current = self.parts.raft.with_ledger(|ledger| ledger.user_circuit(&circuit).cloned());
+        let Some(current) =
+            current.filter(|version| version.fingerprint() == fingerprint_of_files(input))
         else {
             let reason = "its circuit was removed or replaced; submit it anew with its input";
             return Err(TaskError::NotRetryable(reason.to_owned()));
@@ -150,7 +152,7 @@ impl TasksHandle {
             input.inputs = read.to_vec();
         }
         if task.program.is_some() {
-            let pool = self.parts.tree_builder.acting_for(Party::Tenant(task.tenant));
+            let pool = self.parts.tree_builder.acting_for(QuotaOwner::Tenant(task.tenant));
             if self.parts.raft.with_ledger(|ledger| needs_input_list(ledger, &circuit)) {
                 let reason = "its circuit takes no JSON until its inputs are listed (--inputs)";
                 return Err(TaskError::NotRetryable(reason.to_owned()));

@@ -9,7 +9,7 @@ mod queues;
 use super::demand::{ended, has_expired_in_queue};
 use crate::coordinator::raft_node::{Committed, Completeness, RaftNodeHandle};
 use overload::Backlog;
-pub(super) use overload::Spell;
+pub(super) use overload::Episode;
 use parking_lot::Mutex;
 use queues::{Limits, Queues};
 use std::collections::BTreeMap;
@@ -26,7 +26,7 @@ const WAIT_MIN: Duration = Duration::from_secs(3);
 
 /// The settings that say how long work may wait.
 #[derive(Clone, Copy, Debug)]
-pub struct Patience {
+pub struct WaitLimits {
     /// `cluster.worker_wait`.
     pub wait: Duration,
     /// `tasks.lease_duration`.
@@ -35,7 +35,7 @@ pub struct Patience {
     pub backup_age_max: Option<Duration>,
 }
 
-impl Patience {
+impl WaitLimits {
     /// How long a lease may make no progress. Another worker then has the rest of the wait.
     #[must_use]
     pub fn stall_max(self) -> Duration {
@@ -78,12 +78,12 @@ pub enum Overload {
 
 #[derive(Default)]
 struct State {
-    patience: Option<Patience>,
+    wait_limit: Option<WaitLimits>,
     steps: Steps,
     queues: Queues,
     webhooks: BTreeMap<(TenantId, WebhookId), Stall<Option<UnixMillis>>>,
     archive: Stall<u64>,
-    expiries: Spell,
+    expiries: Episode,
     backlog: Backlog,
     found: Stalls,
 }
@@ -113,8 +113,8 @@ impl Watch {
     }
 
     /// Nothing is watched before this.
-    pub(super) fn begin(&self, patience: Patience) {
-        self.state.lock().patience = Some(patience);
+    pub(super) fn begin(&self, wait_limit: WaitLimits) {
+        self.state.lock().wait_limit = Some(wait_limit);
     }
 
     pub(super) fn found(&self) -> Stalls {
@@ -133,7 +133,7 @@ impl Watch {
         self.raft.with_ledger(|ledger| {
             let mut state = self.state.lock();
             let tasks = entry.events.iter().filter_map(|event| ledger.task(ended(event)?));
-            let period = Spell::brief(state.patience.map_or(WAIT_MIN, Patience::for_work));
+            let period = Episode::brief(state.wait_limit.map_or(WAIT_MIN, WaitLimits::for_work));
             for task in tasks {
                 state.queues.note_end(task);
                 if has_expired_in_queue(task) && ledger.missing_worker_for(task, None).is_none() {
@@ -145,24 +145,25 @@ impl Watch {
 
     pub(super) fn look(&self) {
         let raft = &self.raft;
-        let Some(patience) = self.state.lock().patience else { return };
+        let Some(wait_limit) = self.state.lock().wait_limit else { return };
         let backup_age = self.backup_age();
         // The Raft node must not be asked while the ledger is locked.
         let is_current = raft.has_leader() && raft.service().log_stall() < LOOK_EVERY * 2;
         let memory_max = raft.fleet().worker_memory_max;
-        let (now, turns_callers_away) = (raft.now(), self.turns_callers_away());
+        let now = raft.now();
+        let turns_callers_away = self.turns_callers_away();
         raft.with_ledger(|ledger| {
             let mut state = self.state.lock();
             // An outdated ledger shows no progress, and has a finding of its own.
             let step = state.steps.take() * u32::from(is_current);
-            let limits = patience.limits();
+            let limits = wait_limit.limits();
             let seen = queues::look(ledger, now, memory_max);
             let archive = ledger.archive();
             let is_waiting = archive.policy.is_some() && archive.lag > 0;
             state.archive.note(is_waiting.then_some(archive.archived), step);
-            let crowded = seen.values().map(|it| it.crowded).sum();
+            let crowded = seen.values().map(|queue| queue.crowded).sum();
             let queues = state.queues.note(ledger, seen, step, limits);
-            let expires = state.expiries.lasts(Spell::brief(limits.wait), Instant::now());
+            let expires = state.expiries.lasts(Episode::brief(limits.wait), Instant::now());
             let signs = [
                 (turns_callers_away || expires, Overload::Shedding),
                 (state.queues.is_any_starved(limits), Overload::Starving),
@@ -173,7 +174,7 @@ impl Watch {
                 overload: signs.into_iter().find_map(|(is_seen, sign)| is_seen.then_some(sign)),
                 webhooks: state.stalled_webhooks(ledger, step, limits.wait),
                 is_archive_stalled: state.archive.time() >= limits.wait,
-                is_backup_old: patience.backup_age_max.is_some_and(|most| backup_age > most),
+                is_backup_old: wait_limit.backup_age_max.is_some_and(|most| backup_age > most),
             };
         });
     }

@@ -7,15 +7,15 @@
 //!
 //! A client that disconnects leaves either all of its tasks or none.
 
+use super::capacity::groups;
 use super::checked_request::CheckedRequest;
 use super::large_inputs::{Next, Staged, log_input_bytes_max};
 use super::reducer::{Reduced, Tree};
 use super::refusals::{BatchError, Stored, internal};
 use super::replay::KeyedInputs;
-use super::room::groups;
 use super::{Accepted, AcceptedBatch, Statement, Submit, TaskError, TasksHandle};
 use crate::coordinator::worker_registry::Witnesses;
-use crate::runtime::{Party, Share};
+use crate::runtime::{QuotaOwner, Share};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use zeroize::Zeroizing;
 use zkpnet_base::telemetry::trace::{self, Span, SpanKind, TraceContext};
@@ -46,14 +46,17 @@ impl Receipt {
     /// A client does not learn that a gateway has repeated its request.
     #[must_use]
     pub fn for_key(self, key: Option<&IdempotencyKey>) -> Self {
-        Self { is_replay: self.is_replay && key.is_some_and(|it| !it.is_for_repetition()), ..self }
+        Self {
+            is_replay: self.is_replay && key.is_some_and(|key| !key.is_for_repetition()),
+            ..self
+        }
     }
 }
 
 impl TasksHandle {
-    pub(super) fn submission_slot(&self, party: Party) -> Result<Share, TaskError> {
+    pub(super) fn submission_slot(&self, quota_owner: QuotaOwner) -> Result<Share, TaskError> {
         let busy = |_| TaskError::Overloaded("too many submissions are in progress".into());
-        self.submissions.take(party).map_err(busy)
+        self.submissions.take(quota_owner).map_err(busy)
     }
 
     /// Where the witnesses of checked inputs wait for their workers.
@@ -75,10 +78,10 @@ impl TasksHandle {
         tenant: TenantId,
         requests: Vec<CheckedRequest>,
     ) -> Result<Stored<AcceptedBatch>, BatchError> {
-        let _slot = self.submission_slot(Party::Tenant(tenant))?;
+        let _slot = self.submission_slot(QuotaOwner::Tenant(tenant))?;
         let mut keyed = KeyedInputs::of_all(&requests);
         for inputs in &mut keyed {
-            let at = BatchError::at(inputs.place);
+            let at = BatchError::at(inputs.position);
             self.check_key(tenant, inputs).await.map_err(at)?;
         }
         let (mut all, inputs) = self.new_tasks(tenant, requests).await?;
@@ -98,15 +101,17 @@ impl TasksHandle {
         tenant: TenantId,
         requests: Vec<CheckedRequest>,
     ) -> Result<(Vec<NewTask>, Vec<(usize, UserInput)>), BatchError> {
-        let (mut trees, mut inputs, mut parts) = (Vec::new(), Vec::new(), Vec::new());
+        let mut trees = Vec::new();
+        let mut inputs = Vec::new();
+        let mut parts = Vec::new();
         let now = self.parts.raft.now();
-        for (place, request) in requests.into_iter().enumerate() {
+        for (position, request) in requests.into_iter().enumerate() {
             let CheckedRequest { id, statement, options, key, checked, .. } = request;
             let of_user = match statement {
                 Statement::User { circuit, input, public_inputs } => {
                     let new = NewTask { public_inputs, ..NewTask::new(id, tenant, circuit, now) };
                     let new = for_input(new, &input);
-                    inputs.push((place, input));
+                    inputs.push((position, input));
                     Some(new)
                 }
                 statement => {
@@ -118,7 +123,8 @@ impl TasksHandle {
         }
         let reduced =
             if trees.is_empty() { Vec::new() } else { self.reduce(tenant, trees).await? };
-        let (mut reduced, mut all) = (reduced.into_iter(), Vec::with_capacity(parts.len()));
+        let mut reduced = reduced.into_iter();
+        let mut all = Vec::with_capacity(parts.len());
         for (id, of_user, options, idempotency_key, checked) in parts {
             let new = match of_user {
                 Some(new) => new,
@@ -137,15 +143,15 @@ impl TasksHandle {
 
     /// The ledger would find a conflict too, but would not say which key has it.
     fn find_conflict(&self, all: &[NewTask]) -> Result<(), BatchError> {
-        let mut place = 0;
+        let mut position = 0;
         for group in groups(all) {
             let has_key = group.first().is_some_and(|first| first.idempotency_key.is_some());
             if has_key
                 && let Some(Err(_)) = self.parts.raft.with_ledger(|ledger| ledger.repetition(group))
             {
-                return Err(BatchError::at(place)(TaskError::IdempotencyConflict));
+                return Err(BatchError::at(position)(TaskError::IdempotencyConflict));
             }
-            place += group.len();
+            position += group.len();
         }
         Ok(())
     }
@@ -156,9 +162,9 @@ impl TasksHandle {
         all: &mut [NewTask],
         mut inputs: Vec<(usize, UserInput)>,
     ) -> Result<Next, BatchError> {
-        let room = log_input_bytes_max(all.len());
+        let capacity = log_input_bytes_max(all.len());
         let is_large = |input: &UserInput| {
-            input.inputs.len() > room || InputFile::referred_to(&input.inputs).is_some()
+            input.inputs.len() > capacity || InputFile::referred_to(&input.inputs).is_some()
         };
         let mut staged = Staged::default();
         if inputs.iter().any(|(_, input)| is_large(input)) {
@@ -167,17 +173,17 @@ impl TasksHandle {
                 repeat @ Next::Repeat(_) => return Ok(repeat),
             };
             let mut stores = Vec::new();
-            for (place, input) in inputs.iter_mut().filter(|(_, input)| is_large(input)) {
-                let (place, task) = (*place, &all[*place]);
+            for (position, input) in inputs.iter_mut().filter(|(_, input)| is_large(input)) {
+                let (position, task) = (*position, &all[*position]);
                 stores.push(async move {
                     let stored = self.replace_by_reference(task, &mut input.inputs).await;
-                    stored.map(|blob| (task.id, blob)).map_err(BatchError::at(place))
+                    stored.map(|blob| (task.id, blob)).map_err(BatchError::at(position))
                 });
             }
             staged.inputs = stream::iter(stores).buffered(STORED_AT_ONCE).try_collect().await?;
         }
-        for (place, input) in inputs {
-            self.seal_user_input(&mut all[place], input).map_err(BatchError::at(place))?;
+        for (position, input) in inputs {
+            self.seal_user_input(&mut all[position], input).map_err(BatchError::at(position))?;
         }
         Ok(Next::Store(staged))
     }
@@ -196,11 +202,11 @@ impl TasksHandle {
         }
         let encoded = zkpnet_base::codec::encode(&CircuitInput::User(input));
         let encoded = Zeroizing::new(encoded.map_err(internal)?);
-        let room = encoded.len().next_power_of_two().max(1024);
+        let capacity = encoded.len().next_power_of_two().max(1024);
         new.sealed_input = self
             .parts
             .data_key
-            .seal_input(new.id, &encoded, room, &new.options)
+            .seal_input(new.id, &encoded, capacity, &new.options)
             .map_err(internal)?;
         Ok(())
     }

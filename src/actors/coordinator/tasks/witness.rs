@@ -13,7 +13,7 @@ use crate::coordinator::circuits::{
     wrong_witness,
 };
 use crate::coordinator::files::BlobError;
-use crate::runtime::{NoShare, Party, Share, Shares};
+use crate::runtime::{NoShare, QuotaOwner, Share, Shares};
 use std::sync::Arc;
 use zeroize::Zeroizing;
 use zkpnet_base::telemetry::trace::TraceContext;
@@ -61,7 +61,7 @@ struct Reader<'a, S> {
     source: &'a mut S,
     bytes_left: u64,
     circuits: &'a CircuitService,
-    party: Party,
+    quota_owner: QuotaOwner,
     to_satisfy: Option<&'a UserCircuit>,
     checked: Checked,
     /// Only a request with an idempotency key needs this.
@@ -87,10 +87,10 @@ impl<S: WitnessSource> Reader<'_, S> {
         let Some(circuit) = self.to_satisfy else { return Ok(chunk) };
         self.source.keep(&chunk)?;
         if self.bytes_left == 0
-            && let Some((witness, _room)) = self.source.take_kept()
+            && let Some((witness, _capacity)) = self.source.take_kept()
         {
             let witness = Arc::new(Zeroizing::new(witness));
-            let client = WaitingClient::new(self.party);
+            let client = WaitingClient::new(self.quota_owner);
             let (found, _) = self.circuits.check_for(client, &circuit.id, &witness).await?;
             if found.input.constraints != circuit.constraints.digest {
                 return Err(TaskError::from(CircuitReplaced).into());
@@ -113,7 +113,7 @@ impl Default for Arriving {
 
 impl Arriving {
     fn enter(&self, tenant: TenantId) -> Result<Share, TaskError> {
-        self.0.take(Party::Tenant(tenant)).map_err(|refusal| match refusal {
+        self.0.take(QuotaOwner::Tenant(tenant)).map_err(|refusal| match refusal {
             NoShare::UsedUp => TaskError::LimitReached(format!(
                 "a tenant may send {UPLOADS_PER_TENANT_MAX} large witnesses at once, and fewer \
                  while others send some"
@@ -144,12 +144,20 @@ impl TasksHandle {
         // The version of an earlier task may be gone.
         let is_new = idempotency_key.as_ref().and_then(earlier).is_none();
         let to_satisfy = (needs_full_check && is_new).then_some(&view.circuit);
-        let (party, checked) = (Party::Tenant(tenant), Checked::Signals);
+        let quota_owner = QuotaOwner::Tenant(tenant);
+        let checked = Checked::Signals;
         let hasher = idempotency_key.clone().map(|key| (key, WitnessHasher::new(&options)));
-        let mut source =
-            Reader { source, bytes_left: bytes, circuits, party, to_satisfy, checked, hasher };
+        let mut source = Reader {
+            source,
+            bytes_left: bytes,
+            circuits,
+            quota_owner,
+            to_satisfy,
+            checked,
+            hasher,
+        };
         self.require_leader()?;
-        let _place = self.arriving.enter(tenant)?;
+        let _position = self.arriving.enter(tenant)?;
         let id = new_task_id();
         let new = NewTask::new(id, tenant, view.circuit.id.clone(), self.parts.raft.now());
         let mut new = for_input(NewTask { options, idempotency_key, ..new }, &input);
@@ -166,7 +174,8 @@ impl TasksHandle {
         let signals: Vec<Digest> = signals.iter().map(big_endian).collect();
         let staged = match self.before_storing(std::slice::from_ref(&new)).await? {
             Next::Repeat(accepted) => {
-                let (keyed, stored) = (source.keyed(id).await?, Ok(accepted));
+                let keyed = source.keyed(id).await?;
+                let stored = Ok(accepted);
                 self.confirm_all(tenant, keyed.as_slice(), &stored)
                     .await
                     .map_err(TaskError::from)?;
@@ -189,15 +198,16 @@ impl TasksHandle {
 
     /// Makes the refusals that need only the size.
     async fn admit_witness(&self, task: &NewTask, bytes: u64) -> Result<(), TaskError> {
-        let peers = self.parts.input_files.peers().acting_for(Party::Tenant(task.tenant));
+        let peers = self.parts.input_files.peers().acting_for(QuotaOwner::Tenant(task.tenant));
         let bytes = InputFile::chunked_bytes(bytes);
         self.check_pin(&task.circuit, &task.options)?;
         self.check_large_input(task.tenant, &task.circuit, bytes, true)?;
-        let room = peers.with_store(move |store| store.make_room(bytes)).await;
-        room.map_err(BlobError::from)?.map_err(BlobError::from)?;
+        let capacity = peers.with_store(move |store| store.make_space(bytes)).await;
+        capacity.map_err(BlobError::from)?.map_err(BlobError::from)?;
         // The digest is not known yet. No member has this one either.
-        let room = peers.check_room(BlobId::file(Digest::ZERO), bytes).await;
-        room.map_err(|reason| TaskError::LimitReached(format!("the input does not fit: {reason}")))
+        let capacity = peers.check_capacity(BlobId::file(Digest::ZERO), bytes).await;
+        capacity
+            .map_err(|reason| TaskError::LimitReached(format!("the input does not fit: {reason}")))
     }
 
     /// Writes the first chunk, which is checked, and all further ones. An error deletes the draft.
@@ -209,7 +219,7 @@ impl TasksHandle {
         mut first: Zeroizing<Vec<u8>>,
         source: &mut Reader<'_, S>,
     ) -> Result<InputWriter<Draft>, S::Error> {
-        let peers = self.parts.input_files.peers().acting_for(source.party);
+        let peers = self.parts.input_files.peers().acting_for(source.quota_owner);
         let not_run = |error| TaskError::from(BlobError::Job(error));
         let begin = move |store: &Store| {
             let draft = store.begin(InputFile::chunked_bytes(bytes)).map_err(BlobError::from)?;
@@ -239,7 +249,8 @@ impl TasksHandle {
         file: InputWriter<Draft>,
         mut staged: Staged,
     ) -> Result<Stored<AcceptedBatch>, TaskError> {
-        let (id, (key, draft)) = (new.id, file.finish());
+        let id = new.id;
+        let (key, draft) = file.finish();
         let blob = self.parts.input_files.store_input(new.tenant, draft, true).await?;
         input.inputs = InputFile::new(blob.digest(), key).reference();
         staged.inputs.push((id, blob));

@@ -24,11 +24,13 @@ fn honest() -> CheckProof {
 
 /// A verifier whose one thread for this party is busy until the sender is dropped, and the proofs
 /// that wait for it.
-async fn blocked(party: Party) -> (VerifierHandle, Arc<Mutex<Waiting>>, mpsc::Sender<()>) {
+async fn blocked(
+    quota_owner: QuotaOwner,
+) -> (VerifierHandle, Arc<Mutex<Waiting>>, mpsc::Sender<()>) {
     let pool = CpuPool::fair("verifier", 1, 64);
     let (release, held) = mpsc::channel::<()>();
     let (started, has_started) = tokio::sync::oneshot::channel();
-    pool.acting_for(party).queue(move || _ = (started.send(()), held.recv())).unwrap();
+    pool.acting_for(quota_owner).queue(move || _ = (started.send(()), held.recv())).unwrap();
     has_started.await.unwrap();
     let (supervisor, _) = Supervisor::launch();
     let verifier = Verifier::launch(&supervisor, pool).await;
@@ -39,7 +41,7 @@ async fn blocked(party: Party) -> (VerifierHandle, Arc<Mutex<Waiting>>, mpsc::Se
 #[actix_rt::test]
 async fn proofs_that_wait_together_are_checked_together_and_each_gets_its_own_answer() {
     let honest = honest();
-    let (verifier, waiting, release) = blocked(Party::Node).await;
+    let (verifier, waiting, release) = blocked(QuotaOwner::Node).await;
     let false_one = CheckProof { public_inputs: vec![Bytes32::ZERO], ..honest.clone() };
     let cut_short = CheckProof { proof: honest.proof[..191].to_vec(), ..honest.clone() };
     let no_points = CheckProof { proof: vec![0; 192], ..honest.clone() };
@@ -63,15 +65,17 @@ async fn proofs_that_wait_together_are_checked_together_and_each_gets_its_own_an
         tokio::task::yield_now().await;
     }
     drop(release);
-    let answers = asked.await.unwrap();
-    let verdicts: Vec<Option<bool>> =
-        answers.iter().map(|answer| answer.as_ref().ok().map(|verdict| verdict.is_valid)).collect();
+    let responses = asked.await.unwrap();
+    let verdicts: Vec<Option<bool>> = responses
+        .iter()
+        .map(|response| response.as_ref().ok().map(|verdict| verdict.is_valid))
+        .collect();
     assert_eq!(
         verdicts,
         [Some(true), Some(false), None, Some(true), None, None, Some(false), Some(true)],
-        "{answers:?}"
+        "{responses:?}"
     );
-    let refused = |place: usize| match &answers[place] {
+    let refused = |position: usize| match &responses[position] {
         Err(CheckError::Refused(refused)) => refused.to_string(),
         other => panic!("{other:?}"),
     };
@@ -80,20 +84,21 @@ async fn proofs_that_wait_together_are_checked_together_and_each_gets_its_own_an
     assert_eq!(refused(5), "expected 1 public inputs, got 2");
     // All proofs were checked together, so each has the same share.
     let shares: std::collections::BTreeSet<Duration> =
-        answers.iter().flatten().map(|verdict| verdict.took).collect();
-    assert_eq!(shares.len(), 1, "{answers:?}");
+        responses.iter().flatten().map(|verdict| verdict.took).collect();
+    assert_eq!(shares.len(), 1, "{responses:?}");
     assert!(waiting.lock().0.values().all(|queue| queue.proofs.is_empty()));
 }
 
 #[actix_rt::test]
 async fn the_jobs_that_batches_leave_over_do_not_fill_the_queue() {
-    let (honest, (verifier, waiting, _release)) = (honest(), blocked(Party::Node).await);
-    let group = (Party::Node, honest.key);
+    let honest = honest();
+    let (verifier, waiting, _release) = blocked(QuotaOwner::Node).await;
+    let group = (QuotaOwner::Node, honest.key);
     // The pool's queue has room for two batches.
     for _ in 0..4 {
         for _ in 0..BATCH_MAX {
             let pending = Pending { request: honest.clone(), reply: ReplyTo::to_nobody() };
-            verifier.1.queue(Party::Node, pending);
+            verifier.1.queue(QuotaOwner::Node, pending);
         }
         assert_eq!(waiting.lock().take(group).map(|batch| batch.len()), Some(BATCH_MAX));
     }
@@ -102,8 +107,9 @@ async fn the_jobs_that_batches_leave_over_do_not_fill_the_queue() {
 
 #[actix_rt::test]
 async fn a_tenant_with_a_full_queue_holds_up_neither_workers_nor_other_tenants() {
-    let [busy, quiet] = [1, 2].map(|tenant| Party::Tenant(TenantId(tenant)));
-    let (honest, (verifier, _, _release)) = (honest(), blocked(busy).await);
+    let [busy, quiet] = [1, 2].map(|tenant| QuotaOwner::Tenant(TenantId(tenant)));
+    let honest = honest();
+    let (verifier, _, _release) = blocked(busy).await;
     for _ in 0..64 {
         verifier.1.queue(busy, Pending { request: honest.clone(), reply: ReplyTo::to_nobody() });
     }
@@ -115,11 +121,11 @@ async fn a_tenant_with_a_full_queue_holds_up_neither_workers_nor_other_tenants()
 
 #[test]
 fn a_second_thread_joins_a_key_only_for_a_full_batch_and_no_proof_is_left_behind() {
-    let group = |key: u8| (Party::Node, Digest([key; 32]));
+    let group = |key: u8| (QuotaOwner::Node, Digest([key; 32]));
     let mut waiting = Waiting::default();
     for (key, number) in (0..70).map(|number| (1, number)).chain([(2, 0)]) {
         let request = CheckProof { key: group(key).1, ..request(vec![number], Vec::new()) };
-        waiting.push(Party::Node, Pending { request, reply: ReplyTo::to_nobody() });
+        waiting.push(QuotaOwner::Node, Pending { request, reply: ReplyTo::to_nobody() });
     }
     let taken = waiting.take(group(1)).unwrap();
     assert!(taken.iter().map(|pending| pending.request.proof[0]).eq(0..32));
@@ -145,10 +151,10 @@ static KEY: LazyLock<ProvingKey> = LazyLock::new(|| {
 #[actix_rt::test]
 #[ignore = "is slow"]
 async fn keys_stay_prepared_while_all_circuits_take_turns() {
-    let (verifier, ..) = blocked(Party::Node).await;
+    let (verifier, ..) = blocked(QuotaOwner::Node).await;
     let honest = honest();
     let of = |circuit: usize| {
-        let key = Digest(std::array::from_fn(|place| circuit.to_le_bytes()[place % 4]));
+        let key = Digest(std::array::from_fn(|position| circuit.to_le_bytes()[position % 4]));
         CheckProof { key, ..honest.clone() }
     };
     for circuit in 0..Policy::USER_CIRCUITS_MAX {

@@ -5,12 +5,12 @@ use zkpnet_ledger::{CircuitId, Digest, Ledger, WorkerId, WorkerRestriction};
 
 /// The worker that asks for files, as it describes itself.
 #[derive(Clone, Debug)]
-pub enum Asker {
+pub enum Requester {
     Shared,
     Restricted(WorkerId),
 }
 
-impl Asker {
+impl Requester {
     /// Whether it may learn the files of a circuit.
     #[must_use]
     pub fn may_load(&self, ledger: &Ledger, id: &CircuitId) -> bool {

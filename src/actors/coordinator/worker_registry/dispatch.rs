@@ -24,7 +24,8 @@ impl Handler<Dispatch> for WorkerRegistry {
     fn handle(&mut self, message: Dispatch, context: &mut Self::Context) {
         let Dispatch(placement) = message;
         let link = self.fleet.link(&placement);
-        let (parts, own_address) = (self.parts.clone(), context.address());
+        let parts = self.parts.clone();
+        let own_address = context.address();
         let (ends, ended) = oneshot::channel();
         let turn = Sequencer { earlier: self.latest_dispatch.replace(ended), _ends: ends };
         actix_rt::spawn(async move { dispatch(&parts, &own_address, link, placement, turn).await });

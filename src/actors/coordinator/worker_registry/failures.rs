@@ -8,8 +8,8 @@ use crate::coordinator::verifier::{CheckError, CheckProof};
 use crate::self_test::SelfTestProof;
 use crate::self_test::{CURVES, challenge, element};
 use zkpnet_ledger::{
-    Attempt, Command, Digest, Effort, Evidence, FailureCause, FailureKind, FleetMember, Ledger,
-    Owner, Rejection, Ruling, SelfTest, Task, TaskId, WorkerId,
+    Attempt, Command, Digest, Evidence, FailureCause, FailureKind, FleetMember, Ledger, Owner,
+    Rejection, ResourceUsage, Ruling, SelfTest, Task, TaskId, WorkerId,
 };
 use zkpnet_proof::Bytes32;
 
@@ -20,7 +20,7 @@ pub(super) struct Failure {
     pub(super) attempt: Attempt,
     pub(super) cause: FailureCause,
     pub(super) self_test: Option<Vec<SelfTestProof>>,
-    pub(super) effort: Option<Effort>,
+    pub(super) resource_usage: Option<ResourceUsage>,
 }
 
 /// Records a failure in the ledger. Returns how the attempt has ended if the worker is to blame.
@@ -30,7 +30,7 @@ pub(super) async fn record(
     failure: Failure,
     fleet: Vec<FleetMember>,
 ) -> Result<Option<Ended>, WorkerError> {
-    let Failure { worker, task, attempt, cause, self_test, effort } = failure;
+    let Failure { worker, task, attempt, cause, self_test, resource_usage } = failure;
     let self_test = match self_test {
         Some(proofs) => check_self_test(parts, proofs, challenge(task, attempt)).await?,
         None => SelfTest::Missing,
@@ -49,13 +49,14 @@ pub(super) async fn record(
     } else {
         evidence.kind.as_str()
     };
-    let (cause, at) = (FailureCause::new(evidence.kind, cause.message()), parts.raft.now());
+    let cause = FailureCause::new(evidence.kind, cause.message());
+    let at = parts.raft.now();
     let command = match ruling {
         Ruling::FailAttempt => Command::FailAttempt { task, attempt, worker, cause, at },
         Ruling::FailTask => Command::FailTask { task, attempt, worker, cause, at },
         Ruling::ReturnLease => Command::ReturnLease { task, attempt, worker, at },
     };
-    propose(&parts.raft, command.with_effort(effort)).await?;
+    propose(&parts.raft, command.with_resource_usage(resource_usage)).await?;
     Ok((evidence.owner() == Owner::Worker).then_some(Ended::Badly(reason)))
 }
 
@@ -111,9 +112,10 @@ pub(super) fn disproved(ledger: &Ledger, task: TaskId, prover: &WorkerId) -> Vec
     let Some(record) = ledger.task(task).filter(failed) else { return Vec::new() };
     let has_program = |worker: &WorkerId| replaces_generator(ledger, record, worker);
     // A proof refutes only the verdicts of workers that compute the witness in the same way.
-    let excuses = record
-        .excuses(is_witness_checked(ledger, record, prover))
-        .filter(|(it, kind)| !kind.is_verdict() || has_program(&it.worker) == has_program(prover));
+    let excuses =
+        record.excuses(is_witness_checked(ledger, record, prover)).filter(|(prover_id, kind)| {
+            !kind.is_verdict() || has_program(&prover_id.worker) == has_program(prover)
+        });
     let blamed = excuses.filter_map(|(attempt, kind)| {
         // A process that has started since then is not to blame.
         let worker = ledger.worker(&attempt.worker)?;

@@ -11,7 +11,7 @@ mod pauses;
 pub(super) use leases::{Leased, Recorded, Stage};
 pub(super) use pauses::{Ended, GIVEN_BACK, ORDER_LOST, Pause, SELF_TEST_FAILED, Scope};
 
-use super::messages::{Heartbeat, LeaseName, LeaseTimes, WorkerError, WorkerLink, WorkerStanding};
+use super::messages::{Heartbeat, LeaseName, LeaseTimes, WorkerError, WorkerLink, WorkerStatus};
 use leases::{Leases, Over, Told};
 use pauses::{Eligibility, FailureTracker, NO_PROGRESS};
 use std::collections::{BTreeMap, BTreeSet};
@@ -129,7 +129,7 @@ impl<L: Clone> Fleet<L> {
         // The workers then look for the new leader at once, instead of after a heartbeat.
         std::mem::take(&mut self.live)
             .into_values()
-            .map(|it| Action::Reregister(it.process.link))
+            .map(|live| Action::Reregister(live.process.link))
             .collect()
     }
 
@@ -207,7 +207,7 @@ impl<L: Clone> Fleet<L> {
         recorded: &Recorded,
         can_relieve: CanRelieve<'_>,
         now: Instant,
-    ) -> Result<(WorkerStanding, Vec<Action<L>>), WorkerError> {
+    ) -> Result<(WorkerStatus, Vec<Action<L>>), WorkerError> {
         let Heartbeat { worker, session, incarnation, holds, held_keys, gpus, idle } = message;
         // A node that does not lead, or was cut off, must not confirm heartbeats. The worker then
         // looks for another coordinator.
@@ -233,12 +233,12 @@ impl<L: Clone> Fleet<L> {
         let mut actions = Vec::from_iter(has_changed.then_some(Action::FleetChanged));
         // No event tells a worker of the end of a task that has moved.
         actions.extend(recorded.ended.iter().filter_map(|lease| self.revoke(&worker, *lease)));
-        let standing = if is_draining {
-            WorkerStanding::Draining
+        let status = if is_draining {
+            WorkerStatus::Draining
         } else if self.failures.eligibility(&worker, now) == Eligibility::Paused {
-            WorkerStanding::Paused
+            WorkerStatus::Paused
         } else {
-            WorkerStanding::Active
+            WorkerStatus::Active
         };
         if !moved.is_empty() {
             actions.push(Action::Move(worker.clone(), moved));
@@ -246,7 +246,7 @@ impl<L: Clone> Fleet<L> {
         if !over.leases.is_empty() {
             actions.push(Action::Expire(term, worker, over.leases));
         }
-        Ok((standing, actions))
+        Ok((status, actions))
     }
 
     /// Chooses the leases of a slow or stuck worker that go to other workers. If no other worker
@@ -258,20 +258,21 @@ impl<L: Clone> Fleet<L> {
         can_relieve: CanRelieve<'_>,
         now: Instant,
     ) -> Vec<LeaseName> {
-        let is_hindered = self.live.get(worker).is_some_and(|it| it.leases.hindrance().is_some());
+        let is_hindered = self.live.get(worker).is_some_and(|live| live.leases.blocker().is_some());
         if over.slow.is_empty() && over.futile.is_empty() && !is_hindered {
             return Vec::new();
         }
         let mut others = self.members(now);
         others.retain(|other| {
-            let is_starved = self.live.get(&other.worker).is_some_and(|it| it.leases.is_starved());
+            let is_starved =
+                self.live.get(&other.worker).is_some_and(|live| live.leases.is_starved());
             other.worker != *worker && !other.is_on_trial && !is_starved
         });
         over.slow.retain(|(task, _)| can_relieve(&others, *task));
         over.futile.retain(|(_, task)| can_relieve(&others, *task));
         let Some(Live { leases, .. }) = self.live.get_mut(worker) else { return Vec::new() };
         over.slow.iter().for_each(|lease| leases.outrun(*lease));
-        let whole = leases.hindrance().map(|_| &Scope::Worker);
+        let whole = leases.blocker().map(|_| &Scope::Worker);
         let scopes = over.futile.iter().map(|(scope, _)| scope).chain(whole);
         let mut moved: BTreeSet<_> = scopes.flat_map(|scope| leases.stuck(scope)).collect();
         moved.retain(|lease| !over.leases.contains(lease) && can_relieve(&others, lease.0));
@@ -282,14 +283,17 @@ impl<L: Clone> Fleet<L> {
 
     /// Pauses what a heartbeat has shown to fail. Returns whether a pause begins.
     fn pause_for(&mut self, worker: &WorkerId, session: u64, over: &Over, now: Instant) -> bool {
-        let hindrance = self.live.get(worker).and_then(|live| live.leases.hindrance());
+        let blocker = self.live.get(worker).and_then(|live| live.leases.blocker());
         let failed = over.failed.iter().map(|(id, reason)| (Scope::Circuit(id.clone()), *reason));
         let futile = over.futile.iter().map(|(scope, _)| (scope.clone(), NO_PROGRESS));
-        let (time, mut has_begun) = ((now, now + self.times.lease), false);
-        for (scope, reason) in failed.chain(futile).chain(hindrance.map(|it| (Scope::Worker, it))) {
+        let time = (now, now + self.times.lease);
+        let mut has_begun = false;
+        for (scope, reason) in
+            failed.chain(futile).chain(blocker.map(|reason| (Scope::Worker, reason)))
+        {
             has_begun |= self.failures.pause(worker, session, &scope, reason, time);
         }
-        if hindrance.is_none() && over.has_lost_order {
+        if blocker.is_none() && over.has_lost_order {
             has_begun |= self.failures.fail(worker, session, &Scope::Worker, ORDER_LOST, now);
         }
         has_begun
@@ -359,7 +363,7 @@ impl<L: Clone> Fleet<L> {
         // If the order does not arrive, the worker learns it from its next heartbeat.
         self.is_live(life)
             .then(|| self.live.remove(&life.0))?
-            .map(|it| Action::Reregister(it.process.link))
+            .map(|live| Action::Reregister(live.process.link))
     }
 
     fn is_live(&self, (worker, incarnation): &Life) -> bool {
@@ -369,8 +373,8 @@ impl<L: Clone> Fleet<L> {
     /// The link for a placement's order. `None` if the worker cannot be reached here.
     pub(super) fn link(&self, placement: &Placement) -> Option<L> {
         let live = self.live.get(&placement.worker);
-        live.filter(|it| it.process.incarnation == placement.incarnation)
-            .map(|it| it.process.link.clone())
+        live.filter(|live| live.process.incarnation == placement.incarnation)
+            .map(|live| live.process.link.clone())
     }
 
     /// Checks liveness. `there` are the workers that the ledger does not count as lost.

@@ -8,8 +8,8 @@ use std::sync::Arc;
 use std::time::Duration;
 use zkpnet_base::telemetry::trace::TraceContext;
 use zkpnet_ledger::{
-    Attempt, CircuitId, Digest, Effort, FailureCause, FleetMember, Incarnation, Placement,
-    Rejection, Restriction, TaskId, TenantName, WorkerId,
+    Attempt, CircuitId, Digest, FailureCause, FleetMember, Incarnation, Placement, Rejection,
+    ResourceUsage, Restriction, TaskId, TenantName, WorkerId,
 };
 use zkpnet_proof::circuit::{Shortcuts, Witness};
 use zkpnet_proof::{CheckedProof, CircuitInput};
@@ -119,7 +119,7 @@ pub struct FetchWitness {
 
 /// How the coordinator treats a worker.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum WorkerStanding {
+pub enum WorkerStatus {
     #[default]
     Active,
     /// It finishes what it holds and gets no new tasks.
@@ -129,7 +129,7 @@ pub enum WorkerStanding {
 }
 
 #[derive(Clone, Debug, Message)]
-#[rtype(result = "Result<WorkerStanding, WorkerError>")]
+#[rtype(result = "Result<WorkerStatus, WorkerError>")]
 pub struct Heartbeat {
     pub worker: WorkerId,
     /// The session with which it has registered.
@@ -164,18 +164,18 @@ pub struct Report {
     pub session: u64,
     pub task: TaskId,
     pub attempt: Attempt,
-    pub news: News,
+    pub update: AttemptUpdate,
     /// The CPU time of its proof, if the worker has measured it.
     pub cpu_ms: Option<u64>,
     /// What the attempt has cost, if it has ended. Workers of the last release do not say.
-    pub effort: Option<Effort>,
+    pub resource_usage: Option<ResourceUsage>,
     /// The worker's span, if there is one.
     pub trace: Option<TraceContext>,
 }
 
 /// What a worker reports about a lease.
 #[derive(Clone, Debug)]
-pub enum News {
+pub enum AttemptUpdate {
     /// The worker has begun to prove.
     Started,
     /// The worker has made a proof.

@@ -6,22 +6,22 @@
 //! carries that out. It also turns reports into commands, and the ledger decides on them.
 
 mod access;
-mod departures;
 mod dispatch;
 mod failures;
 mod fleet;
 mod messages;
 mod pauses;
 mod results;
+mod shutdowns;
 mod witnesses;
 mod workload;
 
-pub use access::Asker;
+pub use access::Requester;
 pub use access::is_built_in;
 pub use messages::{
-    Assignment, Dispatch, Drain, FetchWitness, GetFleet, Heartbeat, Hints, Idle, IdleTimes,
-    LeadersWitness, LeaseName, LeaseTimes, News, Notice, Order, OrderSink, Register, Registered,
-    Report, WorkerError, WorkerLink, WorkerStanding,
+    Assignment, AttemptUpdate, Dispatch, Drain, FetchWitness, GetFleet, Heartbeat, Hints, Idle,
+    IdleTimes, LeadersWitness, LeaseName, LeaseTimes, Notice, Order, OrderSink, Register,
+    Registered, Report, WorkerError, WorkerLink, WorkerStatus,
 };
 pub use witnesses::HeldWitness;
 pub(crate) use witnesses::{PendingWitness, Witnesses};
@@ -78,16 +78,20 @@ impl WorkerRegistryHandle {
     }
 
     /// Records a heartbeat. Returns how the worker is treated.
-    pub async fn heartbeat(&self, request: Heartbeat) -> Result<WorkerStanding, WorkerError> {
+    pub async fn heartbeat(&self, request: Heartbeat) -> Result<WorkerStatus, WorkerError> {
         self.address.ask(request, REQUEST_LIMIT).await?
     }
 
     /// Handles a worker's report about a lease.
     pub async fn report(&self, request: Report) -> Result<(), WorkerError> {
-        let Report { task, cpu_ms, effort, .. } = request;
+        let Report { task, cpu_ms, resource_usage, .. } = request;
         self.address.ask(request, REQUEST_LIMIT).await??;
         if let Some(cpu_ms) = cpu_ms {
-            self.workload.record(task, cpu_ms, effort.map_or(0, |effort| effort.gpu_us));
+            self.workload.record(
+                task,
+                cpu_ms,
+                resource_usage.map_or(0, |resource_usage| resource_usage.gpu_us),
+            );
         }
         Ok(())
     }
@@ -201,7 +205,8 @@ impl WorkerRegistry {
             facts.reach.workers = told.workers;
             facts.reach.returning_workers = told.returning_workers;
         });
-        let (meters, workload) = (Meters::new(), Workload::new(raft.clone(), requires_keys));
+        let meters = Meters::new();
+        let workload = Workload::new(raft.clone(), requires_keys);
         let witnesses = Witnesses::new();
         let parts = Parts {
             raft: raft.clone(),
@@ -214,9 +219,10 @@ impl WorkerRegistry {
             workload,
         };
         let workload = parts.workload.clone();
-        let (changes, suspects) =
-            (Arc::new(watch::Sender::new(0)), Arc::new(watch::Sender::new(0)));
-        let (fleet_changes, suspect_count) = (changes.subscribe(), suspects.subscribe());
+        let changes = Arc::new(watch::Sender::new(0));
+        let suspects = Arc::new(watch::Sender::new(0));
+        let fleet_changes = changes.subscribe();
+        let suspect_count = suspects.subscribe();
         let factory = move || Self {
             parts: parts.clone(),
             fleet: Fleet::new(times, leading_term(&parts.raft.leadership()), Instant::now()),
@@ -322,7 +328,7 @@ impl WorkerRegistry {
                     let raft = raft.clone();
                     let lose = async move {
                         join_all(
-                            workers.into_iter().map(|life| departures::lose(&raft, term, life)),
+                            workers.into_iter().map(|life| shutdowns::lose(&raft, term, life)),
                         )
                         .await;
                     };
@@ -356,8 +362,11 @@ impl WorkerRegistry {
         };
         let paused = self.fleet.pauses(now);
         if !paused.is_empty() {
-            let (at, members) = (self.parts.raft.now(), self.fleet.members(now));
-            self.parts.raft.with_ledger(|it| pauses::tell(&mut facts, it, &paused, &members, at));
+            let at = self.parts.raft.now();
+            let members = self.fleet.members(now);
+            self.parts
+                .raft
+                .with_ledger(|ledger| pauses::tell(&mut facts, ledger, &paused, &members, at));
         }
         self.parts.raft.set_fleet(facts);
     }
@@ -426,7 +435,8 @@ impl Handler<Ask<Register>> for WorkerRegistry {
             }
             if has_lost_order {
                 // The registration below tells the scheduler of a pause.
-                let (scope, ended) = (Scope::Worker, Ended::Badly(ORDER_LOST));
+                let scope = Scope::Worker;
+                let ended = Ended::Badly(ORDER_LOST);
                 registry.fleet.attempt_ended(&message.worker, message.session, &scope, ended, now);
             }
             let lease = registry.parts.times.lease;
@@ -458,9 +468,9 @@ impl Handler<Ask<Heartbeat>> for WorkerRegistry {
             })
         };
         let heard = self.fleet.heartbeat(message, &recorded, &can_relieve, Instant::now());
-        reply.send(heard.map(|(standing, actions)| {
+        reply.send(heard.map(|(status, actions)| {
             self.perform(actions, context);
-            standing
+            status
         }));
     }
 }
@@ -474,11 +484,14 @@ impl Handler<Ask<GetFleet>> for WorkerRegistry {
 }
 
 fn recorded(ledger: &Ledger, Heartbeat { worker, holds, .. }: &Heartbeat) -> Recorded {
-    let has_ended = |(task, _): &LeaseName| ledger.task(*task).is_none_or(|it| !it.is_open());
+    let has_ended =
+        |(task, _): &LeaseName| ledger.task(*task).is_none_or(|record| !record.is_open());
     Recorded {
         leases: leases_of(ledger, worker),
         ended: holds.iter().copied().filter(has_ended).collect(),
-        is_draining: ledger.worker(worker).is_some_and(|it| it.state == WorkerState::Draining),
+        is_draining: ledger
+            .worker(worker)
+            .is_some_and(|record| record.state == WorkerState::Draining),
     }
 }
 
@@ -622,7 +635,7 @@ async fn settled<T>(
         return Ok(found);
     }
     match raft.query(question, Consistency::Linearizable).await {
-        Ok(answer) => Ok(answer.value?),
+        Ok(response) => Ok(response.value?),
         Err(ReadError::NotLeader { leader }) => {
             Err(WorkerError::NotLeader { leader_address: leader.map(|leader| leader.address) })
         }

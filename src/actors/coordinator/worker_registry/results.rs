@@ -4,7 +4,8 @@
 use super::failures::{self, Failure};
 use super::fleet::{Ended, GIVEN_BACK, Scope, Sender};
 use super::{
-    Counted, News, Parts, Report, WorkerError, WorkerRegistry, check_speaker, propose, settled,
+    AttemptUpdate, Counted, Parts, Report, WorkerError, WorkerRegistry, check_speaker, propose,
+    settled,
 };
 use crate::coordinator::circuits::{big_endian, excuse_for_other_signals};
 use crate::coordinator::raft_node::RaftNodeHandle;
@@ -18,8 +19,8 @@ use zkpnet_base::common::nearest_millis;
 use zkpnet_base::telemetry::table;
 use zkpnet_base::telemetry::trace::{self, Span, SpanKind, TraceContext};
 use zkpnet_ledger::{
-    Attempt, AttemptReport, Circuit, Command, Digest, Effort, FailureCause, FailureKind,
-    FleetMember, Ledger, ProvenResult, Rejection, Reported, TaskId, UnixMillis, WorkerId,
+    Attempt, AttemptReport, Circuit, Command, Digest, FailureCause, FailureKind, FleetMember,
+    Ledger, ProvenResult, Rejection, Reported, ResourceUsage, TaskId, UnixMillis, WorkerId,
 };
 use zkpnet_proof::{Bytes32, CheckedProof};
 
@@ -29,20 +30,24 @@ impl Handler<Ask<Report>> for WorkerRegistry {
     fn handle(&mut self, Ask { message, reply }: Ask<Report>, context: &mut Self::Context) {
         let parts = self.parts.clone();
         let sender = self.fleet.hear(&message.worker, message.session, Instant::now());
-        let (own_address, worker) = (context.address(), message.worker.clone());
+        let own_address = context.address();
+        let worker = message.worker.clone();
         let mut scope = Scope::Worker;
         if matches!(sender, Sender::Registered(_))
-            && !matches!(message.news, News::Started | News::Stopped)
+            && !matches!(message.update, AttemptUpdate::Started | AttemptUpdate::Stopped)
         {
             scope = parts.raft.with_ledger(|ledger| failures::scope(ledger, message.task, &worker));
-            let result = (!matches!(message.news, News::GivenBack)).then_some(&scope);
+            let result = (!matches!(message.update, AttemptUpdate::GivenBack)).then_some(&scope);
             self.fleet.answered(&worker, (message.task, message.attempt), result);
         }
-        let fleet = match message.news {
-            News::Failed(_) | News::Verdict { .. } => {
+        let fleet = match message.update {
+            AttemptUpdate::Failed(_) | AttemptUpdate::Verdict { .. } => {
                 self.fleet.expected_members(self.there(), Instant::now())
             }
-            News::Started | News::Proven { .. } | News::GivenBack | News::Stopped => Vec::new(),
+            AttemptUpdate::Started
+            | AttemptUpdate::Proven { .. }
+            | AttemptUpdate::GivenBack
+            | AttemptUpdate::Stopped => Vec::new(),
         };
         actix_rt::spawn(async move {
             let task = message.task;
@@ -51,7 +56,11 @@ impl Handler<Ask<Report>> for WorkerRegistry {
             // the mailbox's limit.
             if counted == Ok(Some(Ended::Well)) {
                 let wrong = |ledger: &Ledger| failures::disproved(ledger, task, &worker);
-                parts.raft.with_ledger(wrong).into_iter().for_each(|it| own_address.do_send(it));
+                parts
+                    .raft
+                    .with_ledger(wrong)
+                    .into_iter()
+                    .for_each(|message| own_address.do_send(message));
             }
             if let (Ok(Some(ended)), Sender::Registered(session)) = (&counted, sender) {
                 own_address.do_send(Counted { worker, session, scope, ended: *ended });
@@ -69,20 +78,20 @@ async fn report(
     sender: Sender,
     fleet: Vec<FleetMember>,
 ) -> Result<Option<Ended>, WorkerError> {
-    parts.meters.count(&report.news);
+    parts.meters.count(&report.update);
     let checked = check_speaker(&parts.raft, sender, &report.worker, report.session).await;
-    let Report { task, attempt, effort, .. } = report;
+    let Report { task, attempt, resource_usage, .. } = report;
     let worker = report.worker.clone();
-    let is_stopped = matches!(report.news, News::Stopped);
-    let effort = effort.filter(|_| checked.is_ok());
+    let is_stopped = matches!(report.update, AttemptUpdate::Stopped);
+    let resource_usage = resource_usage.filter(|_| checked.is_ok());
     let recorded = record(parts, report, checked, fleet).await;
     // The attempt was over before its report came, and has cost its CPU time all the same.
-    if let Some(effort) = effort
+    if let Some(resource_usage) = resource_usage
         && (is_stopped || matches!(recorded, Err(WorkerError::Refused(_))))
     {
         let end = Reported::Nothing;
         let at = parts.raft.now();
-        let late = AttemptReport { task, attempt, worker, end, effort, at };
+        let late = AttemptReport { task, attempt, worker, end, resource_usage, at };
         propose(&parts.raft, Command::Report(Box::new(late))).await?;
     }
     recorded
@@ -95,38 +104,44 @@ async fn record(
     checked: Result<(), WorkerError>,
     fleet: Vec<FleetMember>,
 ) -> Result<Option<Ended>, WorkerError> {
-    let Report { worker, task, attempt, news, effort, trace, .. } = report;
+    let Report { worker, task, attempt, update, resource_usage, trace, .. } = report;
     let at = parts.raft.now();
-    let (command, ended) = match news {
+    let (command, ended) = match update {
         _ if matches!(checked, Err(WorkerError::NotLeader { .. })) => {
             return checked.map(|()| None);
         }
-        News::Proven { proof, proving, checked: by_maker } => {
-            let proven = Proven { worker, task, attempt, proof, proving, checked: by_maker };
+        AttemptUpdate::Proven { proof, proving, checked: by_maker } => {
+            let proven = ReportedProof { worker, task, attempt, proof, proving, checked: by_maker };
             let parent = trace.unwrap_or_else(|| trace::of_task(task.0.as_u128()));
-            return complete(parts, proven, effort, checked, &parent).await;
+            return complete(parts, proven, resource_usage, checked, &parent).await;
         }
         _ if checked.is_err() => return checked.map(|()| None),
-        News::Stopped => return Ok(None),
-        News::Started => (Command::StartAttempt { task, attempt, worker, at }, None),
-        News::GivenBack => {
+        AttemptUpdate::Stopped => return Ok(None),
+        AttemptUpdate::Started => (Command::StartAttempt { task, attempt, worker, at }, None),
+        AttemptUpdate::GivenBack => {
             (Command::ReturnLease { task, attempt, worker, at }, Some(Ended::Badly(GIVEN_BACK)))
         }
-        News::Failed(cause) => {
-            let failure = Failure { worker, task, attempt, cause, self_test: None, effort };
+        AttemptUpdate::Failed(cause) => {
+            let failure = Failure { worker, task, attempt, cause, self_test: None, resource_usage };
             return failures::record(parts, failure, fleet).await;
         }
-        News::Verdict { cause, self_test } => {
-            let failure =
-                Failure { worker, task, attempt, cause, self_test: Some(self_test), effort };
+        AttemptUpdate::Verdict { cause, self_test } => {
+            let failure = Failure {
+                worker,
+                task,
+                attempt,
+                cause,
+                self_test: Some(self_test),
+                resource_usage,
+            };
             return failures::record(parts, failure, fleet).await;
         }
     };
-    propose(&parts.raft, command.with_effort(effort)).await.map(|()| ended)
+    propose(&parts.raft, command.with_resource_usage(resource_usage)).await.map(|()| ended)
 }
 
 /// A proof that a worker has sent.
-struct Proven {
+struct ReportedProof {
     worker: WorkerId,
     task: TaskId,
     attempt: Attempt,
@@ -151,14 +166,17 @@ struct Statement {
 /// current process made it.
 async fn complete(
     parts: &Parts,
-    proven: Proven,
-    effort: Option<Effort>,
+    proven: ReportedProof,
+    resource_usage: Option<ResourceUsage>,
     is_own: Result<(), WorkerError>,
     parent: &TraceContext,
 ) -> Result<Option<Ended>, WorkerError> {
-    let (task, attempt, worker) = (proven.task, proven.attempt, proven.worker.clone());
+    let task = proven.task;
+    let attempt = proven.attempt;
+    let worker = proven.worker.clone();
     let statement = statement(&parts.raft, task, attempt, &worker).await?;
-    let (circuit, submitted_at) = (statement.circuit.id.clone(), statement.submitted_at);
+    let circuit = statement.circuit.id.clone();
+    let submitted_at = statement.submitted_at;
     let mut verifying = Span::begin("verify", SpanKind::Internal, parent);
     verifying.tell_text("zkpnet.task_id", task);
     verifying.tell_text("zkpnet.worker_id", &worker);
@@ -176,7 +194,9 @@ async fn complete(
     let mut completing =
         Span::begin(if completes { "complete" } else { "reject" }, SpanKind::Internal, parent);
     completing.tell_text("zkpnet.task_id", task);
-    propose(&parts.raft, command.with_effort(effort)).await.inspect_err(|_| completing.fail())?;
+    propose(&parts.raft, command.with_resource_usage(resource_usage))
+        .await
+        .inspect_err(|_| completing.fail())?;
     if completes {
         let age_ms = parts.raft.now().0.saturating_sub(submitted_at.0);
         // The circuit is registered, which bounds the number of labels.
@@ -208,7 +228,8 @@ async fn statement(
             return Err(Rejection::TaskFinished { task, status: record.status() });
         }
         let circuit = ledger.key_of(record).ok_or(Rejection::CircuitUnknown)?;
-        let (public_inputs, submitted_at) = (record.public_inputs.clone(), record.created_at);
+        let public_inputs = record.public_inputs.clone();
+        let submitted_at = record.created_at;
         let is_leased = record.lease().is_some_and(|lease| lease.attempt == attempt);
         let excuse = excuse_for_other_signals(ledger, record, worker);
         Ok(Statement { circuit: circuit.clone(), public_inputs, submitted_at, is_leased, excuse })
@@ -220,14 +241,14 @@ async fn statement(
 async fn judge(
     parts: &Parts,
     statement: Statement,
-    proven: Proven,
+    proven: ReportedProof,
 ) -> Result<Command, WorkerError> {
     let Statement { circuit, public_inputs, is_leased, excuse, .. } = statement;
-    let Proven { worker, task, attempt, mut proof, proving, checked } = proven;
+    let ReportedProof { worker, task, attempt, mut proof, proving, checked } = proven;
     let public_inputs = if circuit.id.conventions().proof_has_signals {
         let claimed = split_signals(&mut proof, circuit.public_inputs as usize);
         if let Some(reason) = excuse
-            && claimed.as_ref().is_some_and(|it| !it.ends_with(&public_inputs))
+            && claimed.as_ref().is_some_and(|signals| !signals.ends_with(&public_inputs))
         {
             let cause = FailureCause::new(FailureKind::GeneratorFailed, reason);
             return Ok(Command::FailAttempt { task, attempt, worker, cause, at: parts.raft.now() });
@@ -310,7 +331,7 @@ pub(super) struct Meters {
 
 impl Meters {
     pub(super) fn new() -> Self {
-        let counter = |news| table::REGISTRY_REPORTS.counter(&[news]);
+        let counter = |update| table::REGISTRY_REPORTS.counter(&[update]);
         Self {
             started: counter("started"),
             proven: counter("proven"),
@@ -319,13 +340,13 @@ impl Meters {
         }
     }
 
-    fn count(&self, news: &News) {
-        let counter = match news {
-            News::Started => &self.started,
-            News::Proven { .. } => &self.proven,
-            News::Failed(_) | News::Verdict { .. } => &self.failed,
-            News::GivenBack => &self.given_back,
-            News::Stopped => return,
+    fn count(&self, update: &AttemptUpdate) {
+        let counter = match update {
+            AttemptUpdate::Started => &self.started,
+            AttemptUpdate::Proven { .. } => &self.proven,
+            AttemptUpdate::Failed(_) | AttemptUpdate::Verdict { .. } => &self.failed,
+            AttemptUpdate::GivenBack => &self.given_back,
+            AttemptUpdate::Stopped => return,
         };
         counter.increment(1);
     }

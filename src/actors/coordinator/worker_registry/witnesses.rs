@@ -5,7 +5,7 @@
 
 use super::{FetchWitness, LeadersWitness};
 use crate::coordinator::circuits::replaces_generator;
-use crate::runtime::{Party, Share, Shares};
+use crate::runtime::{QuotaOwner, Share, Shares};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -79,7 +79,7 @@ impl Witnesses {
         task: TaskId,
         witness: Witness,
     ) -> Option<PendingWitness> {
-        let mut memory = self.memory.empty(Party::Tenant(tenant));
+        let mut memory = self.memory.empty(QuotaOwner::Tenant(tenant));
         memory.grow_to(size_of_val(witness.values()).max(COUNTED_BYTES_MIN)).ok()?;
         let held = HeldWitness {
             witness: Arc::new(witness),
@@ -146,7 +146,7 @@ mod tests {
     }
 
     fn hold(witnesses: &Witnesses, tenant: u64, number: u128) -> Option<PendingWitness> {
-        let one = std::array::from_fn(|place| u8::from(place == 0));
+        let one = std::array::from_fn(|position| u8::from(position == 0));
         let witness = Witness::new(Curve::Bn254, vec![one]).unwrap();
         witnesses.hold(TenantId(tenant), task(number), witness)
     }

@@ -107,7 +107,8 @@ pub(super) struct Workload {
 impl Workload {
     pub(super) fn new(raft: RaftNodeHandle, requires_keys: bool) -> Self {
         let times = Arc::<Mutex<CpuTimes>>::default();
-        let (told, status) = (Arc::clone(&times), raft.service().watch_status());
+        let told = Arc::clone(&times);
+        let status = raft.service().watch_status();
         raft.service().add_facts(move |facts| {
             let is_leading = status.borrow().is_leading();
             facts.cpu_times = is_leading.then(|| told.lock().0.clone());
@@ -119,7 +120,8 @@ impl Workload {
     /// a GPU says nothing about the workers without one.
     pub(super) fn record(&self, task: TaskId, cpu_ms: u64, gpu_us: u64) {
         let sample = self.raft.with_ledger(|ledger| {
-            let task = ledger.task(task).filter(|it| it.status() == TaskStatus::Completed)?;
+            let task =
+                ledger.task(task).filter(|record| record.status() == TaskStatus::Completed)?;
             let key = ledger.key_of(task)?;
             Some(match gpu_us {
                 0 => (fingerprint(key), cpu_ms),
@@ -136,7 +138,7 @@ impl Workload {
     /// Copies the averages of the leader, if that is another member.
     pub(super) fn follow_leader(&self) {
         let leader = self.raft.status().leader;
-        let report = leader.and_then(|it| self.raft.service().peer_reports().remove(&it.id));
+        let report = leader.and_then(|node| self.raft.service().peer_reports().remove(&node.id));
         if let Some(times) = report.and_then(|(report, _)| report.facts.cpu_times) {
             self.times.lock().0 = times;
         }

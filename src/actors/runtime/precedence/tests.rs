@@ -5,8 +5,8 @@ use futures_util::FutureExt as _;
 use std::pin::pin;
 use zkpnet_ledger::TenantId;
 
-const QUIET: Party = Party::Tenant(TenantId(1));
-const BUSY: Party = Party::Tenant(TenantId(2));
+const QUIET: QuotaOwner = QuotaOwner::Tenant(TenantId(1));
+const BUSY: QuotaOwner = QuotaOwner::Tenant(TenantId(2));
 const LARGE: u64 = QUIET_BYTES_MAX + 1;
 const MS: Duration = Duration::from_millis(1);
 
@@ -30,7 +30,7 @@ fn a_busy_tenant_pauses_for_a_quiet_request_and_then_runs_for_half_as_long() {
     let key = state.start(QUIET, now);
     assert_eq!(state.pause(QUIET, now), None);
     assert_eq!(state.pause(BUSY, now), Some(now + PRECEDENCE_FOR));
-    state.ahead.retain(|it, _| Some(*it) != key);
+    state.ahead.retain(|owner, _| Some(*owner) != key);
     assert_eq!(state.pause(BUSY, now + 8 * MS), None);
     state.start(QUIET, now + 9 * MS);
     assert_eq!(state.pause(BUSY, now + 11 * MS), None);
@@ -39,7 +39,8 @@ fn a_busy_tenant_pauses_for_a_quiet_request_and_then_runs_for_half_as_long() {
 
 #[test]
 fn requests_that_wait_for_proofs_hold_nobody_up_and_make_nobody_busy() {
-    let (mut state, began) = (State::default(), Instant::now());
+    let mut state = State::default();
+    let began = Instant::now();
     for step in 0..10 {
         assert!(state.start(QUIET, began + step * PRECEDENCE_FOR).is_some());
     }
@@ -60,10 +61,12 @@ fn a_tenant_is_quiet_again_after_a_second_and_is_forgotten() {
 
 #[test]
 fn a_busy_tenant_keeps_a_third_of_the_time_while_quiet_requests_never_cease() {
-    let (mut state, began, mut free) = (State::default(), Instant::now(), 0);
+    let mut state = State::default();
+    let began = Instant::now();
+    let mut free = 0;
     for step in 0..1_500 {
         let now = began + step * MS;
-        assert!(state.start(Party::Tenant(TenantId(10 + u64::from(step))), now).is_some());
+        assert!(state.start(QuotaOwner::Tenant(TenantId(10 + u64::from(step))), now).is_some());
         state.mark_busy(BUSY, now);
         free += u32::from(state.pause(BUSY, now).is_none());
     }
@@ -72,7 +75,9 @@ fn a_busy_tenant_keeps_a_third_of_the_time_while_quiet_requests_never_cease() {
 
 #[test]
 fn a_credential_delays_nobody_until_it_is_accepted() {
-    let (precedence, client, now) = (Precedence::default(), Party::Client(7), Instant::now());
+    let precedence = Precedence::default();
+    let client = QuotaOwner::Client(7);
+    let now = Instant::now();
     *precedence.0.state.lock() = flooded(now);
     for is_accepted in [false, true] {
         let mut state = precedence.0.state.lock();

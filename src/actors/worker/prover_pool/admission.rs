@@ -38,7 +38,7 @@ pub struct Limits {
 pub(super) struct Admission {
     limits: Limits,
     /// The memory that the machine has for proofs, whatever the limits say.
-    room_bytes: u64,
+    free_bytes: u64,
     granted: BTreeMap<TicketId, Grant>,
     /// The first one is next.
     waiting: VecDeque<Waiting>,
@@ -69,12 +69,12 @@ impl Admission {
     pub(super) fn new(limits: Limits) -> Self {
         let limits = Limits { threads: limits.threads.max(1), ..limits };
         let (granted, waiting, background) = Default::default();
-        Self { limits, room_bytes: u64::MAX, granted, waiting, background }
+        Self { limits, free_bytes: u64::MAX, granted, waiting, background }
     }
 
     /// Tells how much memory is left beside the process and its keys. With none, proofs run alone.
-    pub(super) fn set_room(&mut self, bytes: u64) {
-        self.room_bytes = bytes.max(1);
+    pub(super) fn set_capacity(&mut self, bytes: u64) {
+        self.free_bytes = bytes.max(1);
     }
 
     /// The memory for the proofs that run or wait and one more, as far as the limits admit them.
@@ -88,9 +88,9 @@ impl Admission {
 
     /// Queues a proof. `reply` is told when it has its memory and one thread.
     pub(super) fn ask(&mut self, ticket: TicketId, bound: MemoryBound, reply: Sender<()>) {
-        let place = self.waiting.partition_point(|waiting| waiting.ticket < ticket);
+        let position = self.waiting.partition_point(|waiting| waiting.ticket < ticket);
         let demand = Demand { bound, had_to_wait: false };
-        self.waiting.insert(place, Waiting { ticket, demand, reply });
+        self.waiting.insert(position, Waiting { ticket, demand, reply });
         self.admit();
         if let Some(this) = self.waiting.iter_mut().rfind(|waiting| waiting.ticket == ticket) {
             this.demand.had_to_wait = true;
@@ -100,7 +100,8 @@ impl Admission {
     /// Gives an admitted proof its share of the free threads. Returns how many it has now.
     pub(super) fn widen(&mut self, ticket: TicketId) -> usize {
         let narrow = self.granted.values().filter(|grant| grant.later.is_some()).count();
-        let (bytes_max, free_bytes) = (self.bytes_max(), self.free_bytes());
+        let bytes_max = self.bytes_max();
+        let free_bytes = self.free_bytes();
         let free_threads = self.free_threads();
         let Some(grant) = self.granted.get_mut(&ticket) else { return 1 };
         let Some(Demand { bound, had_to_wait }) = grant.later.take() else { return grant.threads };
@@ -110,8 +111,8 @@ impl Admission {
         // A proof that exceeds the limit in any case runs alone. Fewer threads would only make it
         // slower.
         if bound.on(1) <= bytes_max {
-            let room = free_bytes.saturating_add(grant.bytes);
-            threads = (1..=threads).rev().find(|it| bound.on(*it) <= room).unwrap_or(1);
+            let capacity = free_bytes.saturating_add(grant.bytes);
+            threads = (1..=threads).rev().find(|count| bound.on(*count) <= capacity).unwrap_or(1);
         }
         (grant.threads, grant.bytes) = (threads, bound.on(threads).min(bytes_max));
         threads
@@ -133,8 +134,8 @@ impl Admission {
     }
 
     fn admit(&mut self) {
-        while let Some((place, grant)) = self.next_grant() {
-            let Some(next) = self.waiting.remove(place) else { break };
+        while let Some((position, grant)) = self.next_grant() {
+            let Some(next) = self.waiting.remove(position) else { break };
             self.give(next.ticket, grant, &next.reply);
         }
         while self.waiting.is_empty() && self.free_threads() > 0 {
@@ -154,7 +155,7 @@ impl Admission {
     }
 
     fn bytes_max(&self) -> u64 {
-        self.limits.memory_bytes_max.min(self.room_bytes)
+        self.limits.memory_bytes_max.min(self.free_bytes)
     }
 
     fn free_bytes(&self) -> u64 {
@@ -166,13 +167,13 @@ impl Admission {
         let first = self.waiting.front().filter(|_| self.free_threads() > 0)?.ticket;
         let of_later = self.granted.range(first..).map(|(_, grant)| grant.bytes);
         let spare = of_later.fold(self.bytes_max(), u64::saturating_sub);
-        let mut room = self.free_bytes();
-        for (place, Waiting { demand, .. }) in self.waiting.iter().enumerate() {
+        let mut capacity = self.free_bytes();
+        for (position, Waiting { demand, .. }) in self.waiting.iter().enumerate() {
             let bytes = demand.bound.on(1).min(self.bytes_max());
-            if bytes <= room {
-                return Some((place, Grant { threads: 1, bytes, later: Some(*demand) }));
+            if bytes <= capacity {
+                return Some((position, Grant { threads: 1, bytes, later: Some(*demand) }));
             }
-            room = room.min(spare.saturating_sub(bytes));
+            capacity = capacity.min(spare.saturating_sub(bytes));
         }
         None
     }
@@ -259,7 +260,8 @@ mod tests {
     fn a_proof_waits_until_its_memory_is_free_and_so_do_those_that_would_delay_it() {
         let all = &mut admission(8, 100);
         occupy(all, 60);
-        let (large, small) = (ask(all, 1, 70), ask(all, 2, 40));
+        let large = ask(all, 1, 70);
+        let small = ask(all, 2, 40);
         assert_eq!(each(all, [&large, &small]), [None, None]);
         all.release(0);
         assert_eq!(each(all, [&large, &small]), [Some(8), None]);
@@ -301,13 +303,13 @@ mod tests {
 
     #[test]
     fn proofs_that_fit_the_limit_but_not_the_machine_run_one_after_the_other() {
-        for room in [0, 30] {
+        for capacity in [0, 30] {
             let all = &mut admission(4, 100);
-            all.set_room(room);
+            all.set_capacity(capacity);
             let proofs = [1, 2, 3].map(|ticket| ask(all, ticket, 20));
-            assert_eq!(each(all, proofs.each_ref()), [Some(4), None, None], "{room}");
+            assert_eq!(each(all, proofs.each_ref()), [Some(4), None, None], "{capacity}");
             all.release(1);
-            assert_eq!(each(all, proofs.each_ref()), [None, Some(4), None], "{room}");
+            assert_eq!(each(all, proofs.each_ref()), [None, Some(4), None], "{capacity}");
         }
     }
 
@@ -315,7 +317,8 @@ mod tests {
     fn a_proof_that_had_to_load_its_circuit_keeps_its_place() {
         let all = &mut admission(1, 100);
         occupy(all, 1);
-        let (later, loaded) = (ask(all, 2, 1), ask(all, 1, 1));
+        let later = ask(all, 2, 1);
+        let loaded = ask(all, 1, 1);
         all.release(0);
         assert_eq!(each(all, [&loaded, &later]), [Some(1), None]);
     }
@@ -336,7 +339,8 @@ mod tests {
         let all = &mut admission(1, 100);
         let (reply, admitted) = channel();
         all.ask_in_background(1, reply.clone());
-        let (tables, proof) = ((1, admitted), ask(all, 2, 1));
+        let tables = (1, admitted);
+        let proof = ask(all, 2, 1);
         assert_eq!(each(all, [&tables, &proof]), [Some(1), None]);
         all.ask_in_background(1, reply);
         let next = ask(all, 3, 1);

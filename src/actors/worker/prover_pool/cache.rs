@@ -125,7 +125,7 @@ pub(super) struct Cache {
     /// The most bytes of tables. 0 means no tables.
     pub(super) tables_bytes_max: u64,
     /// What the machine has beside the proofs that run or wait.
-    room_bytes: u64,
+    free_bytes: u64,
     /// Counts uses. The circuit with the smallest number was used least recently.
     uses: u64,
     /// The ticket that makes tables, and their circuit.
@@ -158,7 +158,7 @@ impl Cache {
             entries: BTreeMap::new(),
             bytes_max: u64::MAX,
             tables_bytes_max: 0,
-            room_bytes: u64::MAX,
+            free_bytes: u64::MAX,
             uses: 0,
             being_made: None,
             held,
@@ -202,10 +202,10 @@ impl Cache {
             too_few_bytes: 0,
         };
         self.entries.insert(def, entry);
-        self.make_room(evicted);
+        self.make_space(evicted);
     }
 
-    fn make_room(&mut self, evicted: &mut Evicted) {
+    fn make_space(&mut self, evicted: &mut Evicted) {
         while self.bytes() > self.bytes_max && self.drop_oldest_tables(|_| true, evicted) {}
         while self.bytes() > self.bytes_max && self.entries.len() > 1 {
             self.remove_oldest(|_| true, evicted);
@@ -214,8 +214,8 @@ impl Cache {
     }
 
     /// Tells how much memory the machine has for circuits, and evicts the tables that exceed it.
-    pub(super) fn set_room(&mut self, bytes: u64, evicted: &mut Evicted) {
-        self.room_bytes = bytes;
+    pub(super) fn set_capacity(&mut self, bytes: u64, evicted: &mut Evicted) {
+        self.free_bytes = bytes;
         while self.bytes() > bytes && self.drop_oldest_tables(|_| true, evicted) {
             self.publish();
         }
@@ -234,7 +234,8 @@ impl Cache {
     /// Evicts the least recently used circuit that no proof uses, among those that `which` accepts.
     pub(super) fn evict_idle(&mut self, which: impl Fn(&Resident) -> bool) -> Option<Evicted> {
         let mut evicted = Evicted::default();
-        let may_go = |it: &Entry| Arc::strong_count(&it.resident) == 1 && which(&it.resident);
+        let may_go =
+            |entry: &Entry| Arc::strong_count(&entry.resident) == 1 && which(&entry.resident);
         self.remove_oldest(may_go, &mut evicted);
         self.publish();
         (!evicted.circuits.is_empty()).then_some(evicted)
@@ -266,12 +267,14 @@ impl Cache {
         if self.tables_bytes_max == 0 || self.being_made.is_some() || !is_due {
             return None;
         }
-        let (resident, proofs) = (Arc::clone(&entry.resident), entry.proofs);
+        let resident = Arc::clone(&entry.resident);
+        let proofs = entry.proofs;
         let size_within = |bytes_max| resident.tables_bytes_for(bytes_max);
         // Other keys lose tables only if that helps. If everything that may be evicted is still not
         // enough for any tables, nothing is evicted.
         let may_lose = |other: &Entry| 2 * other.proofs < proofs;
-        let lost = self.entries.values().filter(|it| may_lose(it)).map(|it| it.tables_bytes);
+        let lost =
+            self.entries.values().filter(|entry| may_lose(entry)).map(|entry| entry.tables_bytes);
         let wanted = size_within(self.free_for_tables().saturating_add(lost.sum()));
         if wanted <= entry.too_few_bytes {
             return None;
@@ -302,7 +305,7 @@ impl Cache {
     fn free_for_tables(&self) -> u64 {
         let of_tables = self.tables_bytes_max.saturating_sub(self.tables_bytes());
         // Tables that filled the machine would be lost with the next burst of proofs.
-        let of_machine = self.room_bytes.saturating_sub(self.bytes()) / 2;
+        let of_machine = self.free_bytes.saturating_sub(self.bytes()) / 2;
         of_tables.min(self.bytes_max.saturating_sub(self.bytes())).min(of_machine)
     }
 
@@ -314,8 +317,9 @@ impl Cache {
         evicted: &mut Evicted,
     ) -> bool {
         let unfinished = self.being_made.map(|(_, def)| def);
-        let oldest =
-            self.oldest(|def, it| it.tables_bytes > 0 && Some(*def) != unfinished && may_lose(it));
+        let oldest = self.oldest(|def, entry| {
+            entry.tables_bytes > 0 && Some(*def) != unfinished && may_lose(entry)
+        });
         let Some(entry) = oldest.and_then(|def| self.entries.get_mut(&def)) else { return false };
         (entry.tables_bytes, entry.proofs) = (0, 0);
         entry.proofs_to_earn = PROOFS_TO_EARN;
@@ -341,9 +345,10 @@ impl Cache {
         self.bytes_gauge.set(self.bytes() as f64);
         let mut entries: Vec<_> = self.entries.iter().collect();
         entries.sort_by_key(|(_, entry)| Reverse(entry.used));
-        let labels = entries.iter().map(|(def, it)| (def.key, it.resident.circuit.label()));
+        let labels = entries.iter().map(|(def, entry)| (def.key, entry.resident.circuit.label()));
         let mut held = Held { names: BTreeMap::new(), labels: labels.collect() };
-        let all = entries.iter().flat_map(|(def, it)| it.names.iter().map(|name| (name, def.key)));
+        let all =
+            entries.iter().flat_map(|(def, entry)| entry.names.iter().map(|name| (name, def.key)));
         for (name, key) in all.take(NAMES_MAX) {
             held.names.entry(name.clone()).or_default().insert(key);
         }
@@ -412,7 +417,7 @@ mod tests {
         );
         let mut shrink = || {
             cache.bytes_max = cache.bytes() - 1;
-            cache.make_room(&mut Evicted::default());
+            cache.make_space(&mut Evicted::default());
             ([&first, &second].map(|(_, key)| key.tables_bytes() > 0), cache.entries.len())
         };
         assert_eq!(shrink(), ([true, false], 2));
@@ -452,7 +457,7 @@ mod tests {
     fn tables_are_made_within_what_other_tables_and_keys_leave() {
         let (mut cache, first, second) = cache(0);
         // Enough for each key alone, but not for both.
-        let [of_first, of_second] = [&first, &second].map(|it| it.1.tables_bytes_for(64 << 20));
+        let [of_first, of_second] = [&first, &second].map(|key| key.1.tables_bytes_for(64 << 20));
         cache.tables_bytes_max = of_first + of_second / 2;
         assert_eq!(
             (prove(&mut cache, &first, PROOFS_TO_EARN + 2), first.1.tables_bytes()),
@@ -477,8 +482,8 @@ mod tests {
         let (mut cache, first, second) = cache(0);
         // Enough for either key alone. When the first key has its tables, the rest is too small for
         // the second.
-        let (of_first, of_second) =
-            (|max| first.1.tables_bytes_for(max), |max| second.1.tables_bytes_for(max));
+        let of_first = |max| first.1.tables_bytes_for(max);
+        let of_second = |max| second.1.tables_bytes_for(max);
         let fits_one = |max: &u64| of_second(*max) > 0 && of_second(max - of_first(*max)) == 0;
         cache.tables_bytes_max = (1..64).map(|step| step << 18).find(fits_one).unwrap();
         let have = || [&first, &second].map(|(_, key)| key.tables_bytes() > 0);
@@ -517,7 +522,8 @@ mod tests {
         let mut cache =
             Cache { tables_bytes_max: u64::MAX, ..Cache::new(watch::Sender::default()) };
         cache.put(def, Resident::new(circuit, Vec::new()), &mut Evicted::default());
-        let (resident, bare) = (Arc::clone(&cache.entries[&def].resident), cache.bytes());
+        let resident = Arc::clone(&cache.entries[&def].resident);
+        let bare = cache.bytes();
         let earn = |cache: &mut Cache| {
             let due = (1..100).find_map(|proofs| {
                 Some((proofs, cache.count_proof(1, &def, &mut Evicted::default())?))
@@ -532,9 +538,9 @@ mod tests {
         assert_eq!(earn(&mut cache), Some(32));
         assert!(cache.evict_tables().is_some() && cache.evict_tables().is_none());
         assert_eq!(earn(&mut cache), Some(32));
-        cache.set_room(cache.bytes(), &mut Evicted::default());
+        cache.set_capacity(cache.bytes(), &mut Evicted::default());
         assert!(resident.tables_bytes() > 0);
-        cache.set_room(bare, &mut Evicted::default());
+        cache.set_capacity(bare, &mut Evicted::default());
         assert_eq!((resident.tables_bytes(), earn(&mut cache)), (0, None));
     }
 }

@@ -35,7 +35,7 @@ pub enum FetchError {
     Unreachable(String),
     /// This node's disk is full.
     #[error("{0}")]
-    NoRoom(String),
+    NoSpace(String),
     /// This node's disk fails for another reason.
     #[error("{0}")]
     Disk(String),
@@ -44,9 +44,9 @@ pub enum FetchError {
 impl From<FileError> for FetchError {
     fn from(error: FileError) -> Self {
         let kind = match &error {
-            FileError::NoRoom { .. } => Self::NoRoom,
+            FileError::NoSpace { .. } => Self::NoSpace,
             FileError::Io { source, .. } => match source.kind() {
-                ErrorKind::StorageFull | ErrorKind::QuotaExceeded => Self::NoRoom,
+                ErrorKind::StorageFull | ErrorKind::QuotaExceeded => Self::NoSpace,
                 _ => Self::Disk,
             },
             _ => Self::Source,
@@ -122,7 +122,7 @@ impl Disk {
                     return Ok(pin);
                 }
                 // Each turn unloads a circuit, so the loop ends.
-                Err(FetchError::NoRoom(_)) if id.kind == BlobKind::File && ticket.unpin() => {}
+                Err(FetchError::NoSpace(_)) if id.kind == BlobKind::File && ticket.unpin() => {}
                 Err(error) => {
                     // A failure's cause is cut short, and the system's error comes last.
                     tracing::warn!(file = %id.digest, %error, "a file cannot be fetched");
@@ -169,7 +169,7 @@ impl Disk {
                 Ok((self.store.load_key(circuit, digest).map_err(unavailable)?, Some(pin)))
             }
             // Such a key is small, so the worker can prove without a disk.
-            (Err(FetchError::NoRoom(_) | FetchError::Disk(_)), Some(source)) => {
+            (Err(FetchError::NoSpace(_) | FetchError::Disk(_)), Some(source)) => {
                 let sent = steps::time(Step::Fetching, || source.fetch_without_disk(id.digest));
                 let sent = sent.map_err(unavailable)?;
                 let key = self.store.open_sent_key(digest, &sent).map_err(unavailable)?;
@@ -194,7 +194,7 @@ impl Disk {
         let mut input = LargeInput { file, bytes: 0, pin: None, store: self.store.clone() };
         let pin = self.provide(id, ticket).map_err(|error| match error {
             // Neither an outage nor this worker's disk may use up the attempts of a task.
-            FetchError::Unreachable(_) | FetchError::NoRoom(_) | FetchError::Disk(_)
+            FetchError::Unreachable(_) | FetchError::NoSpace(_) | FetchError::Disk(_)
                 if self.source.is_some() =>
             {
                 unavailable(error)

@@ -12,7 +12,7 @@ use super::resources::{Opened, Reservation, Resources, Stopped, Ticket, wait};
 use super::self_tester::SelfTester;
 use super::steps::{self, LoadTimes, Step};
 use super::threads::{Threads, run_load, with_generator};
-use super::{Made, ProofMaker, Prove, circuit_label, record_phases};
+use super::{ProofMaker, ProofOutput, Prove, circuit_label, record_phases};
 use parking_lot::Mutex;
 use rayon::ThreadPoolBuildError;
 use std::borrow::Cow;
@@ -173,9 +173,10 @@ impl Groth16Prover {
         programs: Programs<'_>,
         shortcuts: Shortcuts,
         started: &dyn Fn(),
-    ) -> Result<Made, FailureCause> {
+    ) -> Result<ProofOutput, FailureCause> {
         let Prove { circuit: name, input, stop, .. } = request;
-        let (ticket, def) = (self.resources.ticket(), def.with(programs));
+        let ticket = self.resources.ticket();
+        let def = def.with(programs);
         let given = request.witness.as_deref().filter(|_| programs.witness.is_none());
         let large = match given {
             Some(_) => None,
@@ -215,8 +216,8 @@ impl Groth16Prover {
         cpu_time::add(resident.pay_for_tables(cpu_time::balance().saturating_sub(cpu_before)));
         times.synthesis += of_witness;
         let made = match proof {
-            TaskProof::Checked(proof) => Made::Checked(proof),
-            TaskProof::WithSignals(proof) => Made::OfUserCircuit(proof),
+            TaskProof::Checked(proof) => ProofOutput::Checked(proof),
+            TaskProof::WithSignals(proof) => ProofOutput::OfUserCircuit(proof),
         };
         // A prover program does not tell its phases.
         if programs.prover.is_none() {
@@ -304,7 +305,7 @@ impl Groth16Prover {
         let pins = self.disk.files(&files, ticket)?;
         let path = |file: Digest| self.disk.store.path(&file);
         let read = || {
-            self.reserve(ticket, def.memory(path).map_err(|it| load_failure(&it))?, stop)?;
+            self.reserve(ticket, def.memory(path).map_err(|error| load_failure(&error))?, stop)?;
             let compiled = self.compiled.clone();
             let cards = Arc::clone(&self.cards);
             let load =
@@ -320,7 +321,8 @@ impl Groth16Prover {
     /// then a preparation.
     fn reserve(&self, ticket: &Ticket, bytes: u64, stop: &Stop) -> Result<(), FailureCause> {
         let lacking = |bytes: u64, free_bytes: u64| {
-            let (needed, free) = (bytes.div_ceil(1 << 20), free_bytes >> 20);
+            let needed = bytes.div_ceil(1 << 20);
+            let free = free_bytes >> 20;
             unavailable(format!(
                 "the circuit needs {needed} MiB of memory, and this worker has {free} MiB for it"
             ))
@@ -387,7 +389,7 @@ impl Groth16Prover {
 }
 
 impl ProofMaker for Groth16Prover {
-    fn make(&self, request: &Prove, started: &dyn Fn()) -> Result<Made, FailureCause> {
+    fn make(&self, request: &Prove, started: &dyn Fn()) -> Result<ProofOutput, FailureCause> {
         self.prove_any(request, started)
     }
 
@@ -413,8 +415,8 @@ impl ProofMaker for Groth16Prover {
     }
 
     fn self_test(&self, challenge: u64) -> Option<Vec<SelfTestProof>> {
-        let (ticket, test) =
-            (self.resources.ticket(), || self.tester.prove(challenge, &self.cards));
+        let ticket = self.resources.ticket();
+        let test = || self.tester.prove(challenge, &self.cards);
         let proofs = self.run_admitted(&ticket, MemoryBound::default(), &Stop::new(), test).ok()?;
         let proofs =
             proofs.inspect_err(|error| tracing::error!(%error, "the self-test has failed"));

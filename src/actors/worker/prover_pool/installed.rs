@@ -41,9 +41,10 @@ impl Installed {
     /// The programs for a circuit. This may ask a coordinator, and blocks. If none answers, the
     /// circuit has no programs this time.
     pub(super) fn programs_for(&self, circuit: &CircuitId, def: &CircuitDef) -> Programs<'_> {
-        let (digest, mut programs) = (def.constraints.unwrap_or(def.key), Programs::default());
+        let digest = def.constraints.unwrap_or(def.key);
+        let mut programs = Programs::default();
         let is_shared = is_built_in(circuit);
-        let fitting = self.bindings.iter().filter(|it| it.digest == digest && !is_shared);
+        let fitting = self.bindings.iter().filter(|binding| binding.digest == digest && !is_shared);
         for binding in fitting.filter(|binding| self.owns(&binding.tenant, circuit)) {
             programs.witness = programs.witness.or(binding.witness.as_ref());
             programs.prover = programs.prover.or(binding.prover.as_ref());

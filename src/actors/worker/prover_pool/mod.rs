@@ -42,7 +42,7 @@ use zkpnet_actors::runtime::{
     Address, Ask, AskError, CpuPool, JobError, Supervised, SupervisorHandle, Thread,
 };
 use zkpnet_base::telemetry::table;
-use zkpnet_ledger::{CircuitId, Digest, Effort, FailureCause, FailureKind};
+use zkpnet_ledger::{CircuitId, Digest, FailureCause, FailureKind, ResourceUsage};
 use zkpnet_programs::cpu_time;
 use zkpnet_proof::circuit::Witness;
 use zkpnet_proof::{CheckedProof, CircuitInput, PhaseTimes, ProofBytes, Stop, catalog};
@@ -72,7 +72,7 @@ pub struct Prove {
 
 #[derive(Clone, Debug)]
 pub struct Proven {
-    pub proof: Made,
+    pub proof: ProofOutput,
     pub took: Duration,
 }
 
@@ -81,7 +81,7 @@ pub struct Proven {
 pub struct Attempted {
     pub result: Result<Proven, NoProof>,
     /// `None` if the attempt did not get a thread, or has not left it.
-    pub effort: Option<Effort>,
+    pub resource_usage: Option<ResourceUsage>,
     /// The CPU time since the start, and so without the load, if the system measures it.
     pub proof_cpu: Option<Duration>,
 }
@@ -95,7 +95,7 @@ pub(super) struct SelfTested {
 /// What the thread of an attempt has measured.
 #[derive(Clone, Copy)]
 struct Measured {
-    effort: Effort,
+    resource_usage: ResourceUsage,
     proof_cpu: Duration,
 }
 
@@ -118,9 +118,10 @@ impl Drop for Measuring {
     fn drop(&mut self) {
         let cpu = cpu_time::take();
         let gpu_us = micros(steps::take_gpu_time());
-        let effort = Effort { cpu_us: micros(cpu), gpu_us, steps: steps::end(self.received) };
+        let resource_usage =
+            ResourceUsage { cpu_us: micros(cpu), gpu_us, steps: steps::end(self.received) };
         let proof_cpu = cpu.saturating_sub(self.cpu_before_start.get());
-        self.result.get_or_init(|| Measured { effort, proof_cpu });
+        self.result.get_or_init(|| Measured { resource_usage, proof_cpu });
     }
 }
 
@@ -130,7 +131,7 @@ pub(super) fn micros(time: Duration) -> u64 {
 
 /// A proof that may have been verified.
 #[derive(Clone, Debug)]
-pub enum Made {
+pub enum ProofOutput {
     /// This process has verified the proof.
     Checked(CheckedProof),
     /// The proof is not verified.
@@ -139,7 +140,7 @@ pub enum Made {
     OfUserCircuit(Vec<u8>),
 }
 
-impl Made {
+impl ProofOutput {
     /// The proof's compressed encoding.
     #[must_use]
     pub fn bytes(&self) -> &[u8] {
@@ -179,7 +180,7 @@ pub trait ProofMaker: Send + Sync + 'static {
     ///
     /// # Errors
     /// The cause must not contain anything of the input. Prepared points are never the cause.
-    fn make(&self, request: &Prove, started: &dyn Fn()) -> Result<Made, FailureCause>;
+    fn make(&self, request: &Prove, started: &dyn Fn()) -> Result<ProofOutput, FailureCause>;
 
     /// The circuits whose key is in memory.
     fn held_keys(&self) -> BTreeSet<CircuitId>;
@@ -247,11 +248,11 @@ impl ProverPoolHandle {
             measured: Arc::clone(&measured),
             progress: progress.clone(),
         };
-        let mut answer = pin!(self.address.ask(message, WAIT_LIMIT));
+        let mut response = pin!(self.address.ask(message, WAIT_LIMIT));
         let early = tokio::select! {
             biased;
             () = started.notified() => None,
-            answer = &mut answer => Some(answer),
+            response = &mut response => Some(response),
         };
         // A quick proof may start and end between the two checks above.
         if early.is_none() || started.notified().now_or_never().is_some() {
@@ -262,10 +263,10 @@ impl ProverPoolHandle {
         while answer_so_far.is_none()
             && let Some(left) = PROVE_LIMIT.checked_sub(progress.idle().min(began.elapsed()))
         {
-            answer_so_far = tokio::time::timeout(left, &mut answer).await.ok();
+            answer_so_far = tokio::time::timeout(left, &mut response).await.ok();
         }
-        let answer = answer_so_far.unwrap_or(Err(AskError::NoReply(ProverPool::NAME)));
-        let result = answer.unwrap_or_else(|error| {
+        let response = answer_so_far.unwrap_or(Err(AskError::NoReply(ProverPool::NAME)));
+        let result = response.unwrap_or_else(|error| {
             Err(match error {
                 AskError::Full(_) | AskError::Stopped(_) => NoProof::NotTried(error.to_string()),
                 AskError::NoReply(_) => {
@@ -275,7 +276,11 @@ impl ProverPoolHandle {
         });
         let measured = measured.get();
         let proof_cpu = measured.map(|measured| measured.proof_cpu).filter(|cpu| !cpu.is_zero());
-        Attempted { result, effort: measured.map(|measured| measured.effort), proof_cpu }
+        Attempted {
+            result,
+            resource_usage: measured.map(|measured| measured.resource_usage),
+            proof_cpu,
+        }
     }
 
     /// See [`ProofMaker::self_test`]. `None` also if the pool has no room for it.
@@ -367,8 +372,9 @@ impl Handler<Ask<MakeProof>> for ProverPool {
     type Result = ();
 
     fn handle(&mut self, ask: Ask<MakeProof>, _: &mut Self::Context) {
-        let (pool, maker, running) =
-            (self.pool.clone(), Arc::clone(&self.maker), self.running.clone());
+        let pool = self.pool.clone();
+        let maker = Arc::clone(&self.maker);
+        let running = self.running.clone();
         actix_rt::spawn(async move {
             let Ask { message, reply } = ask;
             let MakeProof { request: message, started, received, measured, progress } = message;
@@ -414,7 +420,8 @@ impl Handler<Ask<TestSelf>> for ProverPool {
     type Result = ();
 
     fn handle(&mut self, ask: Ask<TestSelf>, _: &mut Self::Context) {
-        let (pool, maker) = (self.pool.clone(), Arc::clone(&self.maker));
+        let pool = self.pool.clone();
+        let maker = Arc::clone(&self.maker);
         let Ask { message: TestSelf(challenge), reply } = ask;
         actix_rt::spawn(async move {
             let test = move || {
@@ -512,7 +519,8 @@ mod tests {
 
     #[actix_rt::test]
     async fn a_rebuilt_pool_proves_with_the_circuits_that_were_loaded() {
-        let (folder, spec) = (tempfile::tempdir().unwrap(), &catalog::all()[0]);
+        let folder = tempfile::tempdir().unwrap();
+        let spec = &catalog::all()[0];
         let store = Store::in_keys_dir(folder.path()).unwrap();
         let key = ProvingKey::generate(spec, &mut rand_core::UnwrapErr(getrandom::SysRng)).unwrap();
         let key = store.put_key(&key).unwrap().digest();

@@ -46,7 +46,7 @@ impl CurrentCircuit {
             generator: circuit.generator.as_ref().map(|file| file.digest),
             symbols: circuit.symbols.as_ref().map(|file| file.digest),
         });
-        let points = ledger.preparation(&id).and_then(|it| it.points());
+        let points = ledger.preparation(&id).and_then(|preparation| preparation.points());
         Some(Self { key: ledger.circuit(&id)?.proving_key, id, files, points })
     }
 }
@@ -76,7 +76,9 @@ impl Preloader {
     }
 
     async fn run(self) {
-        let (began, mut pause, mut has_warned) = (Instant::now(), RETRY_PAUSE, false);
+        let began = Instant::now();
+        let mut pause = RETRY_PAUSE;
+        let mut has_warned = false;
         let mut left = self.names.clone();
         while !left.is_empty() {
             let warns = !has_warned && began.elapsed() >= WARN_AFTER;
@@ -101,7 +103,8 @@ impl Preloader {
     }
 
     async fn load(&self, name: String) -> Result<(), String> {
-        let (find, prover) = (Arc::clone(&self.find), Arc::clone(&self.prover));
+        let find = Arc::clone(&self.find);
+        let prover = Arc::clone(&self.prover);
         let load = move || -> Result<(), String> {
             let CurrentCircuit { id, key, files, points } = find(&name).ok_or(NO_KEY)?;
             let def = CircuitDef::new(id.as_str(), key, files);

@@ -62,8 +62,10 @@ impl State {
     fn look(&mut self, busy: &BTreeMap<u32, BusyThread>, now: Instant) -> bool {
         // A waiting thread wakes up now and then, which is no progress.
         let works = matches!(self.phase, Phase::Loading | Phase::Proving);
-        let (own, helpers) = (self.thread.filter(|_| works), self.phase.helpers());
-        let (mut is_runnable, mut share) = (false, 0.0);
+        let own = self.thread.filter(|_| works);
+        let helpers = self.phase.helpers();
+        let mut is_runnable = false;
+        let mut share = 0.0;
         for (number, thread) in busy {
             if own == Some(*number) || helpers.iter().any(|start| thread.name.starts_with(start)) {
                 self.advanced = now;

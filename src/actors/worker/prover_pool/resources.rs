@@ -126,7 +126,8 @@ impl State {
     }
 
     fn open(&mut self, ticket: TicketId, mut open: Box<Open>) {
-        let (def, mut evicted) = (open.def, Evicted::default());
+        let def = open.def;
+        let mut evicted = Evicted::default();
         if let Some(resident) = open.loaded.take() {
             self.cache.put(def, resident, &mut evicted);
         }
@@ -139,15 +140,16 @@ impl State {
             let _ = open.reply.send(None);
             return;
         };
-        let (bound, (admit, admitted)) = (resident.circuit.proof_bound(), channel());
+        let bound = resident.circuit.proof_bound();
+        let (admit, admitted) = channel();
         let mut tables_bytes_max = None;
         if let Some(input_bytes) = open.input_bytes {
             let with_input =
                 MemoryBound { whole: bound.whole.saturating_add(input_bytes), ..bound };
             let of_proofs = self.admission.wanted_with(&with_input);
-            self.cache.set_room(self.machine_bytes.saturating_sub(of_proofs), &mut evicted);
+            self.cache.set_capacity(self.machine_bytes.saturating_sub(of_proofs), &mut evicted);
             tables_bytes_max = self.cache.count_proof(ticket, &def, &mut evicted);
-            self.admission.set_room(self.machine_bytes.saturating_sub(self.cache.bytes()));
+            self.admission.set_capacity(self.machine_bytes.saturating_sub(self.cache.bytes()));
             self.admission.ask(ticket, with_input, admit);
         }
         let _ =
@@ -164,7 +166,7 @@ impl State {
         reply: Sender<Reservation>,
     ) {
         let of_others: u64 = self.loads.values().map(|load| load.reserved_bytes).sum();
-        let room = if bytes.saturating_add(of_others) <= free_bytes {
+        let capacity = if bytes.saturating_add(of_others) <= free_bytes {
             self.loads.entry(ticket).and_modify(|load| load.reserved_bytes = bytes);
             Reservation::Reserved
         } else if of_others > 0 {
@@ -173,7 +175,7 @@ impl State {
             let evicted = self.cache.evict_tables().or_else(|| self.cache.evict_idle(|_| true));
             evicted.map_or(Reservation::Lacking, Reservation::Changed)
         };
-        let _ = reply.send(room);
+        let _ = reply.send(capacity);
     }
 
     fn end_load(&mut self, ticket: TicketId) {
@@ -211,9 +213,10 @@ struct Shared {
 
 impl Resources {
     pub(super) fn new(limits: Limits) -> Self {
-        let ((sender, mailbox), (published, held)) =
-            (unbounded_channel(), watch::channel(Held::default()));
-        let (cache, admission) = (Cache::new(published), Admission::new(limits));
+        let (sender, mailbox) = unbounded_channel();
+        let (published, held) = watch::channel(Held::default());
+        let cache = Cache::new(published);
+        let admission = Admission::new(limits);
         let state = State {
             mailbox,
             cache,
@@ -302,9 +305,9 @@ impl Ticket {
         request: impl FnOnce(Sender<T>) -> Request,
         stop: &Stop,
     ) -> Result<T, Stopped> {
-        let (reply, answer) = channel();
+        let (reply, response) = channel();
         self.tell(request(reply));
-        wait(&answer, stop)
+        wait(&response, stop)
     }
 
     /// Asks for a circuit, and with `input_bytes` also for the admission of a proof. `None` means
@@ -369,11 +372,11 @@ impl Drop for Ticket {
     }
 }
 
-pub(super) fn wait<T>(answer: &Receiver<T>, stop: &Stop) -> Result<T, Stopped> {
+pub(super) fn wait<T>(response: &Receiver<T>, stop: &Stop) -> Result<T, Stopped> {
     let _waiting = progress::during(Phase::Waiting);
     loop {
-        match answer.recv_timeout(STOP_CHECK) {
-            Ok(answer) if !stop.is_stopped() => return Ok(answer),
+        match response.recv_timeout(STOP_CHECK) {
+            Ok(response) if !stop.is_stopped() => return Ok(response),
             Err(RecvTimeoutError::Timeout) if !stop.is_stopped() => {}
             _ => return Err(Stopped),
         }
@@ -426,8 +429,10 @@ mod tests {
 
     #[test]
     fn two_loads_do_not_count_on_the_same_memory() {
-        let (resources, wanted) = (resources(), Stop::new());
-        let (first, second) = (resources.ticket(), resources.ticket());
+        let resources = resources();
+        let wanted = Stop::new();
+        let first = resources.ticket();
+        let second = resources.ticket();
         assert!(must_load(&first, 1, &wanted) && must_load(&second, 2, &wanted));
         assert!(matches!(first.reserve(60, 100, &wanted), Ok(Reservation::Reserved)));
         assert!(second.reserve(60, 100, &stopped()).is_err());
@@ -440,9 +445,11 @@ mod tests {
     #[test]
     fn the_next_owner_knows_the_running_proofs_and_gets_the_requests_that_were_left() {
         let resources = resources();
-        let (running, waiting) = (resources.ticket(), resources.ticket());
+        let running = resources.ticket();
+        let waiting = resources.ticket();
         assert_eq!(running.admit(MemoryBound::default(), &Stop::new()), Ok(2));
-        let (owner, (reply, admitted)) = (resources.own().unwrap(), channel());
+        let owner = resources.own().unwrap();
+        let (reply, admitted) = channel();
         assert!(resources.own().is_none());
         waiting.tell(Request::Admit(MemoryBound::default(), reply));
         drop(owner);

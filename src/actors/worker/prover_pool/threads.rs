@@ -4,7 +4,7 @@ use super::progress::{self, Phase};
 use parking_lot::Mutex;
 use rayon::{ThreadPool, ThreadPoolBuildError, ThreadPoolBuilder};
 use std::time::Duration;
-use zkpnet_actors::runtime::{Party, on_own_threads};
+use zkpnet_actors::runtime::{QuotaOwner, on_own_threads};
 use zkpnet_programs::cpu_time;
 use zkpnet_proof::wipe_stack;
 use zkpnet_witness::metered;
@@ -71,7 +71,7 @@ pub(super) fn run_load<R: Send>(
 ) -> Result<R, ThreadPoolBuildError> {
     let measured = || (with_generator(work), rayon::broadcast(|_| cpu_time::take()));
     let threads = rayon::current_num_threads();
-    let (result, times) = on_own_threads("keys-load", Party::Node, threads, measured)?;
+    let (result, times) = on_own_threads("keys-load", QuotaOwner::Node, threads, measured)?;
     cpu_time::add(times.into_iter().sum());
     Ok(result)
 }

@@ -12,15 +12,15 @@ use std::time::{Duration, Instant};
 use tokio::sync::{Notify, OwnedSemaphorePermit, watch};
 use tokio::task::JoinHandle;
 use zkpnet_actors::coordinator::worker_registry::{
-    Assignment, FetchWitness, IdleTimes, LeadersWitness, LeaseName, News, Report,
+    Assignment, AttemptUpdate, FetchWitness, IdleTimes, LeadersWitness, LeaseName, Report,
 };
 use zkpnet_actors::runtime::StopOnDrop;
 use zkpnet_actors::self_test::{SelfTestProof, challenge};
 use zkpnet_base::common::nearest_millis;
 use zkpnet_base::telemetry::liveness::ThreadTimes;
 use zkpnet_base::telemetry::trace::{self, Span, SpanKind, TraceContext};
-use zkpnet_ledger::{Effort, WorkerId};
-use zkpnet_planted::{Failpoint, is_failpoint_enabled};
+use zkpnet_failpoints::{Failpoint, is_failpoint_enabled};
+use zkpnet_ledger::{ResourceUsage, WorkerId};
 use zkpnet_programs::cpu_time;
 use zkpnet_proof::Stop;
 
@@ -33,14 +33,14 @@ const MESSAGES_CPU_LEFT_MAX: Duration = Duration::from_millis(10);
 
 /// Adds a share of the time of the session's thread, which handles the messages of all attempts.
 /// For a small circuit, that is a twentieth of the work.
-fn with_messages(effort: Effort) -> Effort {
-    if effort.cpu_us < WORK_CPU_US_MIN {
-        return effort;
+fn with_messages(resource_usage: ResourceUsage) -> ResourceUsage {
+    if resource_usage.cpu_us < WORK_CPU_US_MIN {
+        return resource_usage;
     }
     let unpaid = cpu_time::take();
     let paid = unpaid.min(MESSAGES_CPU_MAX);
     cpu_time::add(unpaid.saturating_sub(paid).min(MESSAGES_CPU_LEFT_MAX));
-    Effort { cpu_us: effort.cpu_us.saturating_add(micros(paid)), ..effort }
+    ResourceUsage { cpu_us: resource_usage.cpu_us.saturating_add(micros(paid)), ..resource_usage }
 }
 
 #[derive(Clone)]
@@ -54,7 +54,7 @@ pub(super) struct ProofJob {
     /// The CPU time of the proof, once this process has made it.
     pub(super) cpu_ms: Option<u64>,
     /// What the attempt has cost, once it has ended.
-    pub(super) effort: Option<Effort>,
+    pub(super) resource_usage: Option<ResourceUsage>,
 }
 
 impl ProofJob {
@@ -65,19 +65,19 @@ impl ProofJob {
 
     /// Reports once that the lease is returned, although its proof may still be in progress.
     pub(super) async fn offer_back(&self) {
-        let _ = self.coordinator.report(self.told(News::GivenBack, None)).await;
+        let _ = self.coordinator.report(self.told(AttemptUpdate::GivenBack, None)).await;
     }
 
     pub(super) async fn give_back(self) {
-        self.report(News::GivenBack, None).await;
+        self.report(AttemptUpdate::GivenBack, None).await;
         self.held.remove(self.lease);
     }
 
     /// Reports a proof that an earlier process of this worker has made.
     pub(super) async fn deliver(mut self, proof: UnreportedProof) {
-        self.effort = proof.effort;
+        self.resource_usage = proof.resource_usage;
         self.report(
-            News::Proven { proof: proof.proof, proving: proof.proving, checked: None },
+            AttemptUpdate::Proven { proof: proof.proof, proving: proof.proving, checked: None },
             None,
         )
         .await;
@@ -103,9 +103,9 @@ impl ProofJob {
         let on_start = || notes_start = Some(self.note_start(trace));
         let progress = self.held.progress(self.lease);
         let request = self.request_for(assignment).await;
-        let Attempted { result: proven, effort, proof_cpu } =
+        let Attempted { result: proven, resource_usage, proof_cpu } =
             prove(&pool, request, received, &revoked, &progress, on_start).await;
-        self.effort = effort.map(with_messages);
+        self.resource_usage = resource_usage.map(with_messages);
         let self_test = match &proven {
             Err(NoProof::Failed(cause)) if cause.kind.is_verdict() => self.test_self(&pool).await,
             _ => None,
@@ -113,7 +113,7 @@ impl ProofJob {
         drop(slot);
         // A proof that was finished in spite of the revocation is reported, too. The ledger accepts
         // it if the task is still open.
-        let news = match proven {
+        let update = match proven {
             Ok(proven) => {
                 self.cpu_ms = proof_cpu.map(nearest_millis);
                 self.keep(proven, &span.context())
@@ -121,18 +121,20 @@ impl ProofJob {
             Err(NoProof::Failed(cause)) => {
                 span.fail();
                 match self_test {
-                    Some(self_test) => News::Verdict { cause, self_test },
-                    None => News::Failed(cause),
+                    Some(self_test) => AttemptUpdate::Verdict { cause, self_test },
+                    None => AttemptUpdate::Failed(cause),
                 }
             }
             Err(NoProof::Stopped) => {
                 span.fail();
                 tracing::info!(%task, attempt = attempt.0, "stopped proving: the task is over");
                 notes_start.take().iter().for_each(JoinHandle::abort);
-                if effort.is_none_or(|effort| effort.cpu_us < WORK_CPU_US_MIN) {
+                if resource_usage
+                    .is_none_or(|resource_usage| resource_usage.cpu_us < WORK_CPU_US_MIN)
+                {
                     return self.drop_unreported();
                 }
-                News::Stopped
+                AttemptUpdate::Stopped
             }
             Err(NoProof::NotTried(reason)) => {
                 span.fail();
@@ -141,28 +143,30 @@ impl ProofJob {
                     reason,
                     "the worker cannot prove this task now and returns it"
                 );
-                News::GivenBack
+                AttemptUpdate::GivenBack
             }
         };
         // The span covers the proof, but not its report.
         drop(span);
-        self.report_end(news, notes_start, trace).await;
+        self.report_end(update, notes_start, trace).await;
     }
 
     /// Reports how the attempt has ended, after its start.
     async fn report_end(
         &self,
-        news: News,
+        update: AttemptUpdate,
         notes_start: Option<JoinHandle<()>>,
         trace: Option<TraceContext>,
     ) {
         match notes_start {
             // The ledger treats a lease that has not started differently, so a failure waits.
-            Some(notes_start) if !matches!(news, News::Proven { .. }) => drop(notes_start.await),
+            Some(notes_start) if !matches!(update, AttemptUpdate::Proven { .. }) => {
+                drop(notes_start.await)
+            }
             // A quick proof shares the log entry of its start, which only has to be sent first.
             _ => tokio::task::yield_now().await,
         }
-        self.report(news, trace).await;
+        self.report(update, trace).await;
         self.held.remove(self.lease);
     }
 
@@ -196,24 +200,30 @@ impl ProofJob {
     }
 
     /// Keeps a proof until it is acknowledged, and returns its report.
-    fn keep(&self, proven: Proven, span: &TraceContext) -> News {
+    fn keep(&self, proven: Proven, span: &TraceContext) -> AttemptUpdate {
         let (task, attempt) = self.lease;
         let proof = proven.proof.bytes().to_vec();
         let proving = proven.took;
-        let effort = self.effort;
-        self.held.finish(UnreportedProof { task, attempt, proof: proof.clone(), proving, effort });
+        let resource_usage = self.resource_usage;
+        self.held.finish(UnreportedProof {
+            task,
+            attempt,
+            proof: proof.clone(),
+            proving,
+            resource_usage,
+        });
         let ms = proving.as_secs_f64() * 1e3;
         let trace_id = span.trace();
         tracing::info!(%task, attempt = attempt.0, %trace_id, ms, "made a proof");
-        News::Proven { proof, proving, checked: proven.proof.checked().map(Arc::new) }
+        AttemptUpdate::Proven { proof, proving, checked: proven.proof.checked().map(Arc::new) }
     }
 
     /// Backs a verdict with a self-test. The task that has made it necessary pays for it.
     async fn test_self(&mut self, pool: &ProverPoolHandle) -> Option<Vec<SelfTestProof>> {
         let (task, attempt) = self.lease;
         let tested = pool.self_test(challenge(task, attempt)).await?;
-        if let Some(effort) = &mut self.effort {
-            effort.cpu_us = effort.cpu_us.saturating_add(micros(tested.cpu));
+        if let Some(resource_usage) = &mut self.resource_usage {
+            resource_usage.cpu_us = resource_usage.cpu_us.saturating_add(micros(tested.cpu));
         }
         Some(tested.proofs)
     }
@@ -222,29 +232,29 @@ impl ProofJob {
     /// report is repeated, because the time limit of the attempt begins with it.
     fn note_start(&self, trace: Option<TraceContext>) -> JoinHandle<()> {
         let job = self.clone();
-        actix_rt::spawn(async move { job.report(News::Started, trace).await })
+        actix_rt::spawn(async move { job.report(AttemptUpdate::Started, trace).await })
     }
 
-    fn told(&self, news: News, trace: Option<TraceContext>) -> Report {
+    fn told(&self, update: AttemptUpdate, trace: Option<TraceContext>) -> Report {
         let (task, attempt) = self.lease;
         Report {
             worker: self.worker.clone(),
             session: self.session,
             task,
             attempt,
-            news,
+            update,
             cpu_ms: self.cpu_ms,
-            effort: self.effort,
+            resource_usage: self.resource_usage,
             trace,
         }
     }
 
     /// Repeats the report until it is acknowledged or refused.
-    async fn report(&self, news: News, trace: Option<TraceContext>) {
+    async fn report(&self, update: AttemptUpdate, trace: Option<TraceContext>) {
         let (task, attempt) = self.lease;
         let mut pause = RETRY_PAUSE;
         loop {
-            let report = self.told(news.clone(), trace);
+            let report = self.told(update.clone(), trace);
             match self.coordinator.report(report).await {
                 Ok(()) => return,
                 Err(refused @ (CallError::Refused(_) | CallError::UnknownWorker)) => {

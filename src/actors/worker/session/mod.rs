@@ -6,25 +6,25 @@
 //! once. The session knows neither the network nor the leader. That is the task of the
 //! [`Coordinator`].
 
-mod departure;
 mod leases;
+mod shutdown;
 mod spool;
 
 pub use spool::{Spool, SpoolError, UnreportedProof};
 
 use super::prover_pool::ProverPoolHandle;
 use actix::{Actor, ActorFutureExt, AsyncContext, Context, Handler, Message, SpawnHandle};
-use departure::Departure;
 use futures_util::future::BoxFuture;
 use getrandom::SysRng;
 use leases::{Held, ProofJob};
 use rand_core::{Rng, UnwrapErr};
+use shutdown::Shutdown;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::sync::{Semaphore, watch};
 use zkpnet_actors::coordinator::worker_registry::{
     Assignment, Drain, FetchWitness, Heartbeat, LeaseName, Order, OrderSink, Register, Registered,
-    Report, WorkerError, WorkerLink, WorkerRegistryHandle, WorkerStanding,
+    Report, WorkerError, WorkerLink, WorkerRegistryHandle, WorkerStatus,
 };
 use zkpnet_actors::runtime::{Address, AskError, Supervised, SupervisorHandle, Thread};
 use zkpnet_base::common::Pause;
@@ -58,7 +58,7 @@ pub struct SessionHandle {
     slots: Arc<Semaphore>,
     state: watch::Receiver<Option<Incarnation>>,
     problem: watch::Receiver<Option<String>>,
-    departure: Departure,
+    shutdown: Shutdown,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -132,7 +132,7 @@ pub struct Session {
     state: Arc<watch::Sender<Option<Incarnation>>>,
     own_address: watch::Receiver<Option<Address<Self>>>,
     /// Survives the actor, because a rebuilt one must not accept work again.
-    departure: Departure,
+    shutdown: Shutdown,
     problem: Arc<watch::Sender<Option<String>>>,
     is_registering: bool,
     /// Another registration must follow the current one.
@@ -156,9 +156,10 @@ impl Session {
         let (address_sender, own_address) = watch::channel(None);
         let number = UnwrapErr(SysRng).next_u64();
         let factory_slots = Arc::clone(&slots);
-        let (factory_held, factory_state) = (held.clone(), Arc::clone(&state));
-        let departure = Departure::default();
-        let factory_departure = departure.clone();
+        let factory_held = held.clone();
+        let factory_state = Arc::clone(&state);
+        let shutdown = Shutdown::default();
+        let factory_shutdown = shutdown.clone();
         let problem = Arc::new(watch::Sender::new(None));
         let factory_problem = Arc::clone(&problem);
         let factory = move || Self {
@@ -170,7 +171,7 @@ impl Session {
             slots: Arc::clone(&factory_slots),
             state: Arc::clone(&factory_state),
             own_address: own_address.clone(),
-            departure: factory_departure.clone(),
+            shutdown: factory_shutdown.clone(),
             problem: Arc::clone(&factory_problem),
             is_registering: false,
             is_wanted_again: false,
@@ -185,12 +186,12 @@ impl Session {
             slots,
             state: state.subscribe(),
             problem: problem.subscribe(),
-            departure,
+            shutdown,
         }
     }
 
     fn register(&mut self, context: &mut Context<Self>) {
-        if self.departure.is_over() {
+        if self.shutdown.is_over() {
             return;
         }
         if self.is_registering {
@@ -200,9 +201,11 @@ impl Session {
         self.is_registering = true;
         self.is_wanted_again = false;
         self.state.send_replace(None);
-        let (profile, number) = (self.profile.clone(), self.number);
-        let (coordinator, pool, mut own_address) =
-            (Arc::clone(&self.coordinator), self.pool.clone(), self.own_address.clone());
+        let profile = self.profile.clone();
+        let number = self.number;
+        let coordinator = Arc::clone(&self.coordinator);
+        let pool = self.pool.clone();
+        let mut own_address = self.own_address.clone();
         let held = self.held.clone();
         let problem = Arc::clone(&self.problem);
         let work = async move {
@@ -246,7 +249,7 @@ impl Session {
                     );
                     session.state.send_replace(Some(registered.incarnation));
                     session.beat(registered, context);
-                    session.announce_departure();
+                    session.announce_shutdown();
                 }
                 if session.is_wanted_again {
                     session.register(context);
@@ -262,13 +265,15 @@ impl Session {
         if let Some(beating) = self.beating.take() {
             context.cancel_future(beating);
         }
-        let (coordinator, pool, held) =
-            (Arc::clone(&self.coordinator), self.pool.clone(), self.held.clone());
-        let (worker, session, departure) =
-            (self.profile.worker.clone(), self.number, self.departure.clone());
+        let coordinator = Arc::clone(&self.coordinator);
+        let pool = self.pool.clone();
+        let held = self.held.clone();
+        let worker = self.profile.worker.clone();
+        let session = self.number;
+        let shutdown = self.shutdown.clone();
         let work = async move {
             let interval = registered.lease / HEARTBEATS_PER_LEASE;
-            let mut standing = WorkerStanding::Active;
+            let mut status = WorkerStatus::Active;
             loop {
                 tokio::time::sleep(interval).await;
                 let idle = held.idle_times().await;
@@ -284,17 +289,17 @@ impl Session {
                 match coordinator.heartbeat(heartbeat).await {
                     Err(CallError::UnknownWorker) => return,
                     Err(error) => tracing::debug!(%error, "a heartbeat was not taken"),
-                    Ok(WorkerStanding::Draining) if !departure.has_begun() => {
+                    Ok(WorkerStatus::Draining) if !shutdown.has_begun() => {
                         tracing::warn!("registers again: it counts as draining and does not drain");
                         return;
                     }
                     Ok(now) => {
-                        if now == WorkerStanding::Paused && now != standing {
+                        if now == WorkerStatus::Paused && now != status {
                             tracing::warn!(
                                 "gets no tasks for a while: too many of its attempts have failed"
                             );
                         }
-                        standing = now;
+                        status = now;
                     }
                 }
             }
@@ -315,7 +320,7 @@ impl Session {
             coordinator: Arc::clone(&self.coordinator),
             held: self.held.clone(),
             cpu_ms: None,
-            effort: None,
+            resource_usage: None,
         }
     }
 
@@ -329,11 +334,12 @@ impl Session {
         if is_foreign {
             tracing::error!(task = %lease.0, "returns a task that its restriction does not allow");
         }
-        if is_foreign || self.departure.has_begun() || self.held.count() > held_max {
+        if is_foreign || self.shutdown.has_begun() || self.held.count() > held_max {
             // The lease counts as held until it is returned, so the drain waits for it.
             actix_rt::spawn(proof_job.give_back());
         } else {
-            let (pool, slots) = (self.pool.clone(), Arc::clone(&self.slots));
+            let pool = self.pool.clone();
+            let slots = Arc::clone(&self.slots);
             actix_rt::spawn(async move {
                 // A lease that is revoked while it waits for a thread is dropped at once.
                 let slot = tokio::select! {
@@ -406,16 +412,16 @@ impl Handler<Deliver> for Session {
 /// Stores why a registration failed. Each new reason is logged once.
 fn note(problem: &watch::Sender<Option<String>>, error: &CallError) {
     let text = error.to_string();
-    let is_news = problem.send_if_modified(|noted| {
-        let is_news = noted.as_ref() != Some(&text);
+    let is_notable = problem.send_if_modified(|noted| {
+        let is_notable = noted.as_ref() != Some(&text);
         *noted = Some(text.clone());
-        is_news
+        is_notable
     });
     match error {
-        CallError::NameInUse(_) | CallError::Refused(_) if is_news => {
+        CallError::NameInUse(_) | CallError::Refused(_) if is_notable => {
             tracing::error!(%error, "the worker cannot register");
         }
-        _ if is_news => tracing::info!(%error, "the worker is not registered and tries again"),
+        _ if is_notable => tracing::info!(%error, "the worker is not registered and tries again"),
         _ => tracing::debug!(%error, "registers again"),
     }
 }
@@ -431,7 +437,7 @@ pub trait Coordinator: Send + Sync + 'static {
     /// orders can come, the link carries `Order::Reregister`.
     fn register(&self, request: Register) -> BoxFuture<'_, Result<Registered, CallError>>;
     /// Sends a heartbeat. Returns how the coordinator treats the worker.
-    fn heartbeat(&self, heartbeat: Heartbeat) -> BoxFuture<'_, Result<WorkerStanding, CallError>>;
+    fn heartbeat(&self, heartbeat: Heartbeat) -> BoxFuture<'_, Result<WorkerStatus, CallError>>;
     /// Reports the progress or the result of a lease.
     fn report(&self, report: Report) -> BoxFuture<'_, Result<(), CallError>>;
     /// Asks for the witness that an order has announced. `None` if it does not come soon.
@@ -475,7 +481,7 @@ impl Coordinator for WorkerRegistryHandle {
         Box::pin(async move { Ok(Self::register(self, request).await?) })
     }
 
-    fn heartbeat(&self, heartbeat: Heartbeat) -> BoxFuture<'_, Result<WorkerStanding, CallError>> {
+    fn heartbeat(&self, heartbeat: Heartbeat) -> BoxFuture<'_, Result<WorkerStatus, CallError>> {
         Box::pin(async move { Ok(Self::heartbeat(self, heartbeat).await?) })
     }
 

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use std::{fs, io};
 use zkpnet_base::codec;
-use zkpnet_ledger::{Attempt, Effort, TaskId, WorkerId};
+use zkpnet_ledger::{Attempt, ResourceUsage, TaskId, WorkerId};
 use zkpnet_system::write_private;
 
 /// The largest file. A thousand proofs take half a megabyte, and their public signals may take a
@@ -26,12 +26,12 @@ pub struct UnreportedProof {
     /// How long proving took.
     pub proving: Duration,
     #[serde(skip)]
-    pub effort: Option<Effort>,
+    pub resource_usage: Option<ResourceUsage>,
 }
 
 /// The file's content: the proofs, their efforts, and their times on GPUs. The files of earlier
 /// releases end after the first or the second.
-type Content = (Vec<UnreportedProof>, Vec<Option<Effort>>, Vec<u64>);
+type Content = (Vec<UnreportedProof>, Vec<Option<ResourceUsage>>, Vec<u64>);
 
 impl std::fmt::Debug for UnreportedProof {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -77,9 +77,10 @@ impl Spool {
             .or_else(|_| codec::decode(&bytes).map(|proofs| (proofs, vec![], vec![])));
         let (mut proofs, efforts, gpu_times) =
             content.map_err(|error| self.error("read", error))?;
-        for (index, (proof, effort)) in proofs.iter_mut().zip(efforts).enumerate() {
+        for (index, (proof, resource_usage)) in proofs.iter_mut().zip(efforts).enumerate() {
             let gpu_us = gpu_times.get(index).copied().unwrap_or(0);
-            proof.effort = effort.map(|effort| Effort { gpu_us, ..effort });
+            proof.resource_usage =
+                resource_usage.map(|resource_usage| ResourceUsage { gpu_us, ..resource_usage });
         }
         Ok(proofs)
     }
@@ -94,8 +95,8 @@ impl Spool {
                 _ => Ok(()),
             };
         }
-        let efforts = proofs.iter().map(|proof| proof.effort).collect();
-        let gpu_times = proofs.iter().map(|proof| proof.effort.unwrap_or_default().gpu_us);
+        let efforts = proofs.iter().map(|proof| proof.resource_usage).collect();
+        let gpu_times = proofs.iter().map(|proof| proof.resource_usage.unwrap_or_default().gpu_us);
         let content: Content = (proofs.to_vec(), efforts, gpu_times.collect());
         let bytes = codec::encode(&content).map_err(|error| self.error("write", error))?;
         write_private(&self.path, &bytes).map_err(|error| self.error("write", error))
@@ -113,8 +114,9 @@ mod tests {
     fn proof(number: u128) -> UnreportedProof {
         let task = TaskId(uuid::Uuid::from_u128(number));
         let proving = Duration::from_millis(7);
-        let effort = Some(Effort { cpu_us: 9, gpu_us: 4, ..Effort::default() });
-        UnreportedProof { task, attempt: Attempt(3), proof: vec![1, 2, 3], proving, effort }
+        let resource_usage =
+            Some(ResourceUsage { cpu_us: 9, gpu_us: 4, ..ResourceUsage::default() });
+        UnreportedProof { task, attempt: Attempt(3), proof: vec![1, 2, 3], proving, resource_usage }
     }
 
     #[test]
@@ -122,10 +124,11 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let spool = Spool::of(folder.path(), &WorkerId::new("worker").unwrap());
         fs::write(&spool.path, codec::encode(&vec![proof(1)]).unwrap()).unwrap();
-        assert_eq!(spool.read().unwrap(), [UnreportedProof { effort: None, ..proof(1) }]);
-        let effort = Some(Effort { cpu_us: 9, ..Effort::default() });
-        fs::write(&spool.path, codec::encode(&(vec![proof(1)], vec![effort])).unwrap()).unwrap();
-        assert_eq!(spool.read().unwrap(), [UnreportedProof { effort, ..proof(1) }]);
+        assert_eq!(spool.read().unwrap(), [UnreportedProof { resource_usage: None, ..proof(1) }]);
+        let resource_usage = Some(ResourceUsage { cpu_us: 9, ..ResourceUsage::default() });
+        fs::write(&spool.path, codec::encode(&(vec![proof(1)], vec![resource_usage])).unwrap())
+            .unwrap();
+        assert_eq!(spool.read().unwrap(), [UnreportedProof { resource_usage, ..proof(1) }]);
     }
 
     #[test]

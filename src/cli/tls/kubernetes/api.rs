@@ -74,13 +74,11 @@ fn service_account_file(file: &str) -> anyhow::Result<Zeroizing<String>> {
 
 impl Api {
     pub(super) fn from_pod() -> anyhow::Result<Self> {
-        let (https, namespace) = (
-            Https::trusting(&service_account_file("ca.crt")?)?,
-            service_account_file("namespace")?,
-        );
+        let https = Https::trusting(&service_account_file("ca.crt")?)?;
+        let namespace = service_account_file("namespace")?;
         let variable = |name: &'static str| std::env::var(name).context(name);
-        let (host, port) =
-            (variable("KUBERNETES_SERVICE_HOST")?, variable("KUBERNETES_SERVICE_PORT")?);
+        let host = variable("KUBERNETES_SERVICE_HOST")?;
+        let port = variable("KUBERNETES_SERVICE_PORT")?;
         let host = if host.contains(':') { format!("[{host}]") } else { host };
         let namespace_url = format!("https://{host}:{port}/api/v1/namespaces/{}", namespace.trim());
         Ok(Self { https, namespace_url })

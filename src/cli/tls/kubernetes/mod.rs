@@ -47,7 +47,9 @@ pub(super) struct Args {
 
 /// The first coordinators' names and hosts.
 fn coordinators(count: u8) -> impl Iterator<Item = (String, String)> {
-    (0..count).map(|it| (format!("coordinator-{it}"), format!("coordinator-{it}.coordinator")))
+    (0..count).map(|number| {
+        (format!("coordinator-{number}"), format!("coordinator-{number}.coordinator"))
+    })
 }
 
 pub(super) fn run(args: &Args) -> Result<(), Failure> {
@@ -64,8 +66,9 @@ fn guard(ca_file: &Path, pods: u8) -> Result<(), Failure> {
     let https = trusted.and_then(|pem| Https::trusting(&pem)).map_err(Failure::Usage)?;
     let began = Instant::now();
     while began.elapsed() < LEADER_WAIT {
-        let with_leader = coordinators(COORDINATORS_MAX)
-            .find_map(|(_, host)| Membership::at(&https, &host).filter(|it| it.has_leader));
+        let with_leader = coordinators(COORDINATORS_MAX).find_map(|(_, host)| {
+            Membership::at(&https, &host).filter(|membership| membership.has_leader)
+        });
         if let Some(membership) = with_leader {
             return membership.check(pods).map_err(|error| {
                 Failure::Refused(anyhow::anyhow!(
@@ -93,7 +96,8 @@ fn set_up(args: &Args) -> anyhow::Result<()> {
 }
 
 fn wait_for_cluster(api: &mut Api, https: &Https, count: u8) -> anyhow::Result<()> {
-    let (began, mut told) = (Instant::now(), Vec::new());
+    let began = Instant::now();
+    let mut told = Vec::new();
     while began.elapsed() < WAIT_LIMIT {
         let mut notes = Vec::new();
         let has_cluster = |host: &str| {

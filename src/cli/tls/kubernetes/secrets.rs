@@ -28,8 +28,9 @@ pub(super) fn complete(objects: &mut impl Objects, hosts: &[String]) -> anyhow::
         if objects.get(SECRETS, role.name())?.is_some() {
             continue;
         }
-        let is_trusted =
-            |it: &DevelopmentCertificates| trusted.contains(it.authority().certificate.trim());
+        let is_trusted = |certificates: &DevelopmentCertificates| {
+            trusted.contains(certificates.authority().certificate.trim())
+        };
         let Some(authority) = authority(objects)?.filter(is_trusted) else {
             bail!(
                 "the secret {role} is missing, and no secret {AUTHORITY} has the coordinators' CA \
@@ -65,7 +66,9 @@ fn make_first(objects: &mut impl Objects) -> anyhow::Result<()> {
     let pair = authority.issue(CertRole::Coordinator, &hosts)?;
     // A rotation adds further lines.
     let line = || random_secret().map(|secret| format!("{}\n", *secret));
-    let (trusted, token, data_key) = (&authority.authority().certificate, line()?, line()?);
+    let trusted = &authority.authority().certificate;
+    let token = line()?;
+    let data_key = line()?;
     let contents: [&str; 5] = [trusted, &pair.certificate, &pair.key, &token, &data_key];
     create(objects, CertRole::Coordinator.name(), OF_COORDINATOR, contents)
 }

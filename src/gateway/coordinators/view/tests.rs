@@ -4,7 +4,8 @@ use super::*;
 use serde_json::json;
 
 fn coordinators(count: usize) -> Vec<Arc<Coordinator>> {
-    let one = |place| Arc::new(Coordinator::configured(format!("c{place}:1").parse().unwrap()));
+    let one =
+        |position| Arc::new(Coordinator::configured(format!("c{position}:1").parse().unwrap()));
     (0..count).map(one).collect()
 }
 
@@ -85,9 +86,9 @@ fn of_two_leaders_of_one_term_the_followed_one_leads() {
     for followed in [0, 1] {
         let all = coordinators(3);
         let mut view = View::new(all.clone());
-        for (place, leads) in [(0, 0), (1, 1), (2, followed)] {
-            let report = says(&format!("c{place}"), &format!("c{leads}"), 4, "one");
-            view.note(&all[place], report);
+        for (position, leads) in [(0, 0), (1, 1), (2, followed)] {
+            let report = says(&format!("c{position}"), &format!("c{leads}"), 4, "one");
+            view.note(&all[position], report);
         }
         assert_eq!(leader(&view), Some(all[followed].address()));
     }

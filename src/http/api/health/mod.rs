@@ -136,7 +136,9 @@ impl HealthDocument {
     fn new(condition: Condition, files_checked_ms_ago: u64) -> Self {
         let (status, findings) = judge(&condition);
         let Condition { view, pauses, .. } = condition;
-        let (workers, capacity, counters) = (view.workers, view.capacity, view.counters);
+        let workers = view.workers;
+        let capacity = view.capacity;
+        let counters = view.counters;
         Self {
             status,
             problems: problems(&view, &findings),
@@ -176,7 +178,7 @@ impl HealthDocument {
                 kind: if view.archive.is_configured { "postgres" } else { "none" },
                 lag: view.archive.lag,
                 error: view.archive.error,
-                upkeep_error: view.archive.upkeep_error,
+                upkeep_error: view.archive.maintenance_error,
             },
             storage: view.shortage.map(|shortage| StorageDocument { error: shortage.to_string() }),
             files_checked_ms_ago,
@@ -198,7 +200,8 @@ impl HealthDocument {
 
     /// Replaces the current figures with those of the latest sample.
     async fn sample(&mut self, state: &web::Data<AppState>) {
-        let (source, mut latest) = (state.clone(), WorkFigures::default());
+        let source = state.clone();
+        let mut latest = WorkFigures::default();
         let take = async move || {
             if let Ok(condition) = source.condition().await {
                 latest = Self::new(condition, 0).work();
@@ -245,7 +248,8 @@ pub(crate) async fn health(request: HttpRequest, state: web::Data<AppState>) -> 
             response.json(document)
         }
         Err(error) => {
-            let (status, error) = (HealthStatus::Unhealthy, error.to_string());
+            let status = HealthStatus::Unhealthy;
+            let error = error.to_string();
             let findings = [Finding::fault("node_silent", error.as_str())];
             response.json(Silent { status, error, findings })
         }

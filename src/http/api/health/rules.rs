@@ -36,7 +36,9 @@ pub(crate) fn judge(condition: &Condition) -> (HealthStatus, Vec<Finding>) {
             "all recent tasks of a circuit have expired or failed, although it has workers";
         findings
             .extend(condition.are_tasks_failing.then(|| Finding::fault("tasks_failing", failing)));
-        findings.extend(condition.keys.iter().filter(|it| it.weight() > Weight::Advice).cloned());
+        findings.extend(
+            condition.keys.iter().filter(|finding| finding.weight() > Weight::Advice).cloned(),
+        );
         findings.extend(stalls(&condition.stalls));
     }
     let misplaced = |advice: &String| Finding::warning("misplaced", advice).of(&view.raft.node_id);
@@ -198,7 +200,8 @@ fn overload(sign: Overload) -> Finding {
 }
 
 fn paused(Condition { view, pauses, .. }: &Condition) -> Option<Finding> {
-    let (paused, active) = (pauses.workers, view.workers.active);
+    let paused = pauses.workers;
+    let active = view.workers.active;
     let are_all = paused >= active.max(1);
     let workers = match paused {
         0 if pauses.partly == 0 => return None,
@@ -219,7 +222,8 @@ fn paused(Condition { view, pauses, .. }: &Condition) -> Option<Finding> {
         Pauses { has_returned: true, .. } => "failing or returning tasks",
         _ => "failed attempts",
     };
-    let (code, detail) = ("workers_paused", format!("{workers} paused after {cause}"));
+    let code = "workers_paused";
+    let detail = format!("{workers} paused after {cause}");
     Some(match (are_all, pauses.stalls_tasks) {
         (true, _) => Finding::fault(code, format!("no task is proved: {detail}")),
         (false, true) => Finding::fault(code, format!("some tasks are not proved: {detail}")),
@@ -228,7 +232,8 @@ fn paused(Condition { view, pauses, .. }: &Condition) -> Option<Finding> {
 }
 
 fn member_findings(Condition { view, members, hanging, leader, .. }: &Condition) -> Vec<Finding> {
-    let (raft, mut findings) = (&view.raft, Vec::new());
+    let raft = &view.raft;
+    let mut findings = Vec::new();
     let leads = |member: &str| leader.as_deref() == Some(member);
     for member in members.without_log.iter().filter(|member| **member != raft.node_id) {
         findings.push(Finding::warning("log_lost", LOG_LOST).of(member));
@@ -238,7 +243,9 @@ fn member_findings(Condition { view, members, hanging, leader, .. }: &Condition)
         [one] => Some(format!("{one} does not answer")),
         [others @ .., last] => Some(format!("{} and {last} do not answer", others.join(", "))),
     };
-    findings.extend(missing.map(|it| Finding::warning("members_missing", it).of(&raft.node_id)));
+    findings.extend(
+        missing.map(|detail| Finding::warning("members_missing", detail).of(&raft.node_id)),
+    );
     for member in hanging.iter().filter(|member| !leads(member)) {
         findings.push(Finding::warning("member_hangs", "the member hangs").of(member));
     }
@@ -264,7 +271,8 @@ fn redundancy(Members { voters, learners, listed, .. }: &Members) -> Option<Find
     let most = *listed.iter().max()?;
     let mut detail = if losses_survived(*voters) < losses_survived(most) {
         format!("the cluster has {voters} of the {most} voters that it was set up with")
-    } else if *voters > 0 && voters.is_multiple_of(2) && listed.iter().any(|it| it != voters) {
+    } else if *voters > 0 && voters.is_multiple_of(2) && listed.iter().any(|count| count != voters)
+    {
         // No list has all members of a cluster that has grown.
         format!("the cluster has {voters} voters, which survive no more losses than {}", voters - 1)
     } else {
@@ -291,6 +299,7 @@ fn archive_findings(Condition { view, stalls, .. }: &Condition) -> Vec<Finding> 
     });
     let is_unexplained = stalls.is_archive_stalled && archive.error.is_none() && !is_late;
     let stalled = is_unexplained.then(|| "finished tasks wait, and none is archived".to_owned());
-    let all = [&archive.error, &archive.upkeep_error, &late, &stalled].into_iter().flatten();
-    all.map(|it| Finding::warning("archive", format!("archive: {it}")).of(&raft.node_id)).collect()
+    let all = [&archive.error, &archive.maintenance_error, &late, &stalled].into_iter().flatten();
+    all.map(|detail| Finding::warning("archive", format!("archive: {detail}")).of(&raft.node_id))
+        .collect()
 }

@@ -3,7 +3,7 @@
 use super::probes::view_checks;
 use super::*;
 use serde_json::{Value, json};
-use zkpnet_actors::coordinator::disk_room::Shortage;
+use zkpnet_actors::coordinator::disk_space::Shortage;
 use zkpnet_actors::coordinator::tasks::{
     ArchiveView, CapacityView, HealthView, Members, Pauses, RaftView, Refusal, Stalls, WorkersView,
 };
@@ -83,10 +83,10 @@ fn health_is_the_compact_document_of_the_contract() {
 
 #[test]
 fn a_node_without_a_leader_is_unhealthy_and_not_ready() {
-    let health = health_after(|it| {
-        it.view.raft.leader_address = None;
-        it.refusals = vec![Refusal::OpenTasks];
-        let lines: String = view_checks(&it.view).iter().map(Check::line).collect();
+    let health = health_after(|condition| {
+        condition.view.raft.leader_address = None;
+        condition.refusals = vec![Refusal::OpenTasks];
+        let lines: String = view_checks(&condition.view).iter().map(Check::line).collect();
         assert_eq!(lines, "[+]raft ok\n[-]leader failed: no leader is known\n[+]scheduler ok\n");
     });
     assert_eq!(health["status"], "unhealthy");
@@ -95,15 +95,15 @@ fn a_node_without_a_leader_is_unhealthy_and_not_ready() {
 
 #[test]
 fn a_node_that_hangs_is_not_ready() {
-    health_after(|it| {
-        it.view.raft.is_hanging = true;
-        assert_eq!(view_checks(&it.view)[0].line(), "[-]raft failed: this node hangs\n");
+    health_after(|condition| {
+        condition.view.raft.is_hanging = true;
+        assert_eq!(view_checks(&condition.view)[0].line(), "[-]raft failed: this node hangs\n");
     });
 }
 
 #[test]
 fn a_node_that_misses_a_member_is_degraded() {
-    let health = health_after(|it| it.members.missing = vec!["c2".into()]);
+    let health = health_after(|condition| condition.members.missing = vec!["c2".into()]);
     assert_eq!(health["status"], "degraded");
     assert_eq!(health["problems"], json!(["c2 does not answer"]));
 }
@@ -112,7 +112,8 @@ fn a_node_that_misses_a_member_is_degraded() {
 fn voters_are_missing_if_the_configuration_lists_more_or_their_number_is_even() {
     let are_missing = |voters, listed: &[usize]| {
         let members = Members { voters, listed: listed.to_vec(), ..Members::default() };
-        health_after(|it| it.members = members)["findings"][0]["code"] == "voters_missing"
+        health_after(|condition| condition.members = members)["findings"][0]["code"]
+            == "voters_missing"
     };
     assert!(are_missing(2, &[3, 3]) && are_missing(1, &[3]) && are_missing(3, &[3, 3, 5]));
     assert!(are_missing(2, &[1, 2]) && are_missing(4, &[3, 3, 3, 4]), "these have grown");
@@ -123,14 +124,14 @@ fn voters_are_missing_if_the_configuration_lists_more_or_their_number_is_even() 
 #[test]
 fn a_lost_log_makes_its_member_unhealthy_and_the_others_degraded() {
     for (member, status) in [("coordinator-1", "unhealthy"), ("c2", "degraded")] {
-        let health = health_after(|it| it.members.without_log = vec![member.into()]);
+        let health = health_after(|condition| condition.members.without_log = vec![member.into()]);
         assert_eq!([&health["status"], &health["findings"][0]["member"]], [status, member]);
     }
 }
 
 #[test]
 fn a_refused_key_degrades_and_advice_about_keys_does_not() {
-    let with = |finding| health_after(|it| it.keys = vec![finding])["status"].take();
+    let with = |finding| health_after(|condition| condition.keys = vec![finding])["status"].take();
     assert_eq!(with(Finding::fault("key_refused", "")), "degraded");
     assert_eq!(with(Finding::warning("built_in_key_refused", "")), "healthy");
 }
@@ -138,9 +139,12 @@ fn a_refused_key_degrades_and_advice_about_keys_does_not() {
 #[test]
 fn a_hanging_leader_makes_every_node_unhealthy_and_a_hanging_follower_degraded() {
     let with_leader = |leader: &str| {
-        health_after(|it| (it.leader, it.hanging) = (Some(leader.into()), vec!["c2".into()]))
+        health_after(|condition| {
+            (condition.leader, condition.hanging) = (Some(leader.into()), vec!["c2".into()])
+        })
     };
-    let (leads, follows) = (with_leader("c2"), with_leader("c3"));
+    let leads = with_leader("c2");
+    let follows = with_leader("c3");
     assert_eq!((&leads["status"], &follows["status"]), (&json!("unhealthy"), &json!("degraded")));
     let finding = json!({
         "code": "leader_hangs", "detail": "the leader hangs", "member": "c2",
@@ -153,10 +157,11 @@ fn a_hanging_leader_makes_every_node_unhealthy_and_a_hanging_follower_degraded()
 #[test]
 fn tasks_without_a_worker_are_reported_without_their_tenants() {
     let of_tenant = |tenant| CircuitId::of_tenant(TenantId(tenant), "rollup").unwrap();
-    let (needed_bytes, largest_bytes) = (9 << 30, (8 << 30) - 1);
+    let needed_bytes = 9 << 30;
+    let largest_bytes = (8 << 30) - 1;
     let too_large = |circuit| WaitingFor::WorkerWithMemory { circuit, needed_bytes, largest_bytes };
-    let health = health_after(|it| {
-        it.view.unserved = vec![
+    let health = health_after(|condition| {
+        condition.view.unserved = vec![
             (WaitingFor::WorkerForCircuit(CircuitId::new("merkle-poseidon-4").unwrap()), 7),
             (too_large(CircuitId::users("rollup").unwrap()), 1),
             (WaitingFor::WorkerForCircuit(of_tenant(7)), 1),
@@ -231,7 +236,7 @@ fn stalled_webhooks_archives_and_backups_hold_up_no_restart() {
 fn paused_workers_affect_clients_when_no_other_worker_can_do_their_work() {
     let finding = |workers, stalls_tasks| {
         let pauses = Pauses { workers, stalls_tasks, has_failed: true, ..Pauses::default() };
-        let finding = health_after(|it| it.pauses = pauses)["findings"][0].take();
+        let finding = health_after(|condition| condition.pauses = pauses)["findings"][0].take();
         (finding["detail"].as_str().unwrap().to_owned(), finding["affects_clients"] == true)
     };
     let one = "1 of 2 workers is paused after failed attempts";
@@ -244,14 +249,15 @@ fn paused_workers_affect_clients_when_no_other_worker_can_do_their_work() {
 #[test]
 fn an_archive_that_does_not_work_or_is_far_behind_is_told_and_degrades() {
     let working = ArchiveView { is_configured: true, lag: 5, lag_max: 10, ..Default::default() };
-    let with = |archive| health_after(|it| it.view.archive = archive);
+    let with = |archive| health_after(|condition| condition.view.archive = archive);
     assert_eq!(with(working.clone())["status"], "healthy");
     let late = with(ArchiveView { lag: 7, ..working.clone() });
     assert_eq!(late["status"], "degraded", "more than half of what may wait");
     let away = with(ArchiveView { error: Some("it is away".into()), ..working.clone() });
     assert_eq!(away["status"], "degraded");
     assert_eq!(away["archive"], json!({"kind": "postgres", "lag": 5, "error": "it is away"}));
-    let untidy = with(ArchiveView { upkeep_error: Some("it may not delete".into()), ..working });
+    let untidy =
+        with(ArchiveView { maintenance_error: Some("it may not delete".into()), ..working });
     assert_eq!(untidy["status"], "degraded");
     let expected = json!({"kind": "postgres", "lag": 5, "upkeep_error": "it may not delete"});
     assert_eq!(untidy["archive"], expected);
@@ -259,23 +265,26 @@ fn an_archive_that_does_not_work_or_is_far_behind_is_told_and_degrades() {
 
 #[test]
 fn a_disk_with_too_little_room_is_told_and_degrades() {
-    let health = health_after(|it| {
-        it.view.shortage = Some(Shortage { free_bytes: 100 << 20, free_bytes_min: 256 << 20 });
-        it.members.low_disks = vec!["c2".into()];
+    let health = health_after(|condition| {
+        condition.view.shortage =
+            Some(Shortage { free_bytes: 100 << 20, free_bytes_min: 256 << 20 });
+        condition.members.low_disks = vec!["c2".into()];
     });
     assert_eq!(health["status"], "degraded");
     let own = "100 MiB are free on this node's disk, less than 256 MiB (storage.free_bytes_min)";
     assert_eq!(health["storage"], json!({"error": own}));
     let other = "c2: the disk is nearly full (storage.free_bytes_min)";
     assert_eq!(health["problems"], json!([own, other]));
-    let affects_clients = |place: usize| health["findings"][place]["affects_clients"] == true;
+    let affects_clients = |position: usize| health["findings"][position]["affects_clients"] == true;
     assert!(affects_clients(0) && !affects_clients(1), "only the leader's disk does");
 }
 
 #[test]
 fn a_leader_that_does_not_schedule_is_degraded_and_a_follower_is_not() {
     let without_scheduler = |is_leader| {
-        health_after(|it| (it.view.scheduler_enabled, it.view.raft.is_leader) = (false, is_leader))
+        health_after(|condition| {
+            (condition.view.scheduler_enabled, condition.view.raft.is_leader) = (false, is_leader)
+        })
     };
     assert_eq!(without_scheduler(true)["status"], "degraded");
     assert_eq!(without_scheduler(false)["status"], "healthy");
@@ -283,7 +292,8 @@ fn a_leader_that_does_not_schedule_is_degraded_and_a_follower_is_not() {
 
 #[test]
 fn workers_beyond_their_capacity_leave_nothing_available() {
-    let health = health_after(|it| it.view.capacity = CapacityView { total: 1, used: 2 });
+    let health =
+        health_after(|condition| condition.view.capacity = CapacityView { total: 1, used: 2 });
     assert_eq!(health["capacity"]["available"], 0);
 }
 

@@ -96,11 +96,12 @@ pub(super) struct CircuitInfo {
 
 impl CircuitInfo {
     fn of(view: &UserCircuitView, team: Team, includes_key: bool) -> Self {
-        let (id, description) = (&view.circuit.id, &view.description);
+        let id = &view.circuit.id;
+        let description = &view.description;
         let (name, tag) = name_and_tag(id.name());
         let schema = description.schema.as_ref();
         let sum = |signals: &[Signal], is_public: bool| -> usize {
-            signals.iter().filter(|it| it.public == is_public).map(Signal::size).sum()
+            signals.iter().filter(|signal| signal.public == is_public).map(Signal::size).sum()
         };
         let key = view.key.as_ref().filter(|_| includes_key);
         let key = key.and_then(|key| read_key(key).ok());

@@ -217,7 +217,8 @@ pub(crate) async fn get_proof(call: Call, path: Path<String>) -> ApiResult {
 }
 
 async fn task(state: &AppState, caller: &Caller, id: &str) -> Result<TaskView, Problem> {
-    let (tenant, consistency) = (caller.tenant, Consistency::Linearizable);
+    let tenant = caller.tenant;
+    let consistency = Consistency::Linearizable;
     Ok(state.tasks.get(GetTask { tenant, task: task_id(id)?, consistency }).await?)
 }
 

@@ -80,7 +80,7 @@ fn refuse_prover(field: &str, json: Json) -> Result<(), FieldError> {
 pub(crate) async fn prove(call: Call, payload: Payload, path: Path<String>) -> ApiResult {
     let idempotency_key = idempotency_key(call.request.headers())?;
     // An unknown circuit is reported before a wrong field.
-    let (decoded, _room) =
+    let (decoded, _capacity) =
         read_compressed_body(&call.request, payload, &call.limits, |body| Ok(decode(body))).await?;
     let circuit = circuit(&call.caller, &path)?;
     call.intake().require(&circuit, idempotency_key.as_ref()).await?;

@@ -194,9 +194,9 @@ pub(crate) fn named_inputs(task: &Task, names: &[String]) -> Vec<(String, String
     let missing = names.len().saturating_sub(task.public_inputs.len());
     let inputs = task.public_inputs.iter().enumerate();
     inputs
-        .map(|(place, input)| {
-            let name = names.get(missing + place).cloned();
-            (name.unwrap_or_else(|| format!("input_{place}")), format!("0x{input}"))
+        .map(|(position, input)| {
+            let name = names.get(missing + position).cloned();
+            (name.unwrap_or_else(|| format!("input_{position}")), format!("0x{input}"))
         })
         .collect()
 }

@@ -141,7 +141,8 @@ pub(super) fn respond_accepted(receipt: &Receipt, id: RequestId) -> HttpResponse
 
 /// Begins a response with the headers of an accepted submission.
 pub(super) fn accepted_with(status: StatusCode, receipt: &Receipt) -> HttpResponseBuilder {
-    let (mut response, accepted) = (HttpResponse::build(status), receipt.accepted);
+    let mut response = HttpResponse::build(status);
+    let accepted = receipt.accepted;
     if receipt.is_replay {
         response.insert_header(REPLAYED);
     }

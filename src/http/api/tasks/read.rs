@@ -19,7 +19,7 @@ use futures_util::future::{Either, select};
 use std::pin::pin;
 use std::time::Duration;
 use zkpnet_actors::coordinator::raft_node::{AsOf, Consistency};
-use zkpnet_actors::coordinator::tasks::{AwaitTask, GetTask, ListPlace, ListTasks, TaskView};
+use zkpnet_actors::coordinator::tasks::{AwaitTask, GetTask, ListPosition, ListTasks, TaskView};
 use zkpnet_api::{StatusName, TaskDocument, TaskListResponse};
 use zkpnet_config::parse_duration;
 use zkpnet_ledger::{Labels, LogIndex, TaskFilter, TaskStatus};
@@ -178,18 +178,19 @@ async fn read_page(
     state: &AppState,
     sight: &Sight,
     mut rest: ListTasks,
-) -> Result<(Vec<TaskDocument>, Option<ListPlace>, AsOf), Problem> {
+) -> Result<(Vec<TaskDocument>, Option<ListPosition>, AsOf), Problem> {
     let step = |rest: &ListTasks| {
         state
             .tasks
-            .list_with_places(ListTasks { limit: rest.limit.min(STEP_TASKS), ..rest.clone() })
+            .list_with_positions(ListTasks { limit: rest.limit.min(STEP_TASKS), ..rest.clone() })
     };
-    let (mut found, mut places) = step(&rest).await?;
-    let (mut page, as_of) = (Page::new(PAGE_BYTES), found.as_of);
+    let (mut found, mut positions) = step(&rest).await?;
+    let mut page = Page::new(PAGE_BYTES);
+    let as_of = found.as_of;
     // This node's copy is now as current as the request demands.
     rest.consistency = Consistency::Stale;
     loop {
-        let left_out = page.fill(places.into_iter().zip(list_documents(state, sight, &found)));
+        let left_out = page.fill(positions.into_iter().zip(list_documents(state, sight, &found)));
         rest.before = left_out.or(found.next_before);
         rest.limit = rest.limit.saturating_sub(STEP_TASKS);
         // A short step has searched as far as one request may.
@@ -199,7 +200,7 @@ async fn read_page(
         }
         // The request for the next page reports an error that lasts.
         let Ok(next) = step(&rest).await else { break };
-        (found, places) = next;
+        (found, positions) = next;
     }
     Ok((page.items, rest.before, as_of))
 }

@@ -37,17 +37,17 @@ pub(crate) async fn scan(
     let _turn = SCANS.lock(list.tenant).await;
     let limit = usize::from(list.limit);
     let mut rest = ListTasks { limit: PAGE_TASKS, ..list };
-    let (mut page, mut places) = state.tasks.list_with_places(rest.clone()).await?;
+    let (mut page, mut positions) = state.tasks.list_with_positions(rest.clone()).await?;
     let mut found = TaskList { tasks: Vec::new(), next_before: None, as_of: page.as_of };
     // This node's copy is now as current as the request demands.
     rest.consistency = Consistency::Stale;
     for pages in 1.. {
-        for (place, task) in places.into_iter().zip(page.tasks) {
+        for (position, task) in positions.into_iter().zip(page.tasks) {
             if !is_wanted(&task) {
                 continue;
             }
             if found.tasks.len() == limit {
-                return Ok(TaskList { next_before: Some(place), ..found });
+                return Ok(TaskList { next_before: Some(position), ..found });
             }
             found.tasks.push(task);
         }
@@ -58,8 +58,8 @@ pub(crate) async fn scan(
         // The other requests of this thread must not wait for all pages.
         tokio::task::yield_now().await;
         // The request for the next page reports an error that lasts.
-        let Ok(next) = state.tasks.list_with_places(rest.clone()).await else { break };
-        (page, places) = next;
+        let Ok(next) = state.tasks.list_with_positions(rest.clone()).await else { break };
+        (page, positions) = next;
     }
     Ok(TaskList { next_before: rest.before, ..found })
 }

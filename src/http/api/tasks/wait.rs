@@ -8,7 +8,7 @@ use super::{accepted_with, respond_accepted};
 use crate::access;
 use crate::api::call::Call;
 use crate::api::tasks::document::submission_document;
-use crate::departure;
+use crate::disconnect;
 use crate::state::Limits;
 use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, HttpResponse};
@@ -63,7 +63,7 @@ impl Wait {
         if self.length.is_zero() {
             return None;
         }
-        departure::end_with_client();
+        disconnect::end_with_client();
         let now = Instant::now();
         let end = self.latest_end.min(now + self.length);
         timeout_at(end + LAST_READ, read(end.saturating_duration_since(now))).await.ok()?
@@ -75,7 +75,8 @@ pub(crate) async fn ended(call: &Call, accepted: &Accepted, wait: Wait) -> Optio
     let Call { state, caller, .. } = call;
     // The inputs were decoded on this thread, and the middleware wipes it only after the response.
     wipe_soon();
-    let (tenant, task) = (caller.tenant, accepted.task);
+    let tenant = caller.tenant;
+    let task = accepted.task;
     let read = async |limit| state.tasks.wait(AwaitTask { tenant, task, limit }).await.ok();
     let view = tokio::select! {
         view = wait.run(read) => view?,

@@ -165,7 +165,8 @@ fn keys_may_have_leading_zeros_and_padding() {
     }
 
     let point = |x: &[u8], y: &[u8]| {
-        let (x, y) = (URL_SAFE.encode(x), URL_SAFE.encode(y));
+        let x = URL_SAFE.encode(x);
+        let y = URL_SAFE.encode(y);
         let keys = json!({"keys": [{"kty": "EC", "crv": "P-256", "x": x, "y": y}]});
         let keys = parse_keys(keys.to_string().as_bytes()).ok()?;
         Some(keys[0].public.key.try_get_as_bytes().unwrap().to_vec())
@@ -228,7 +229,8 @@ fn claims_can_be_nested_and_roles_can_be_words() {
 
 #[test]
 fn a_listed_subject_needs_no_claims_and_cannot_claim_more() {
-    let (account, long) = ("system:serviceaccount:shop:web", "7".repeat(SUBJECT_LENGTH_MAX));
+    let account = "system:serviceaccount:shop:web";
+    let long = "7".repeat(SUBJECT_LENGTH_MAX);
     let listed = |subject: &str| (subject.to_owned(), ("shop".to_owned(), KeyRole::Prove));
     let subjects = Subjects::from([listed(account), listed(&long)]);
     for (claims, expected) in [

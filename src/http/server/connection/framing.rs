@@ -194,11 +194,12 @@ mod tests {
     fn ends(mut framing: impl FnMut() -> Framing, bytes: &[u8]) -> usize {
         let ends: Vec<usize> = (1..=bytes.len())
             .map(|size| {
-                let (mut framing, mut end) = (framing(), 0);
+                let mut framing = framing();
+                let mut end = 0;
                 while end < bytes.len() {
-                    let piece = &bytes[end..bytes.len().min(end + size)];
-                    let taken = framing.take(piece);
-                    assert!(taken > 0, "nothing of {piece:?} in {framing:?}");
+                    let chunk = &bytes[end..bytes.len().min(end + size)];
+                    let taken = framing.take(chunk);
+                    assert!(taken > 0, "nothing of {chunk:?} in {framing:?}");
                     end += taken;
                     if matches!(framing, Framing::Judged { .. }) || framing.is_between_requests() {
                         break;

@@ -23,7 +23,7 @@ mod stream;
 pub(super) use slots::ConnectionSlots;
 pub(super) use stream::LimitedStream;
 
-use crate::departure::{CONNECTION, Departure};
+use crate::disconnect::{CONNECTION, Disconnect};
 use crate::event_source::EVENT_STREAM;
 use crate::request::is_binary;
 use actix_web::body::{BodySize, BoxBody, MessageBody};
@@ -42,7 +42,7 @@ use std::time::Instant;
 /// The state of a connection. Its stream, its requests and the slots of its thread share it.
 pub(super) struct Connection {
     number: u64,
-    places: Rc<ConnectionSlots>,
+    slots: Rc<ConnectionSlots>,
     /// Whether the connection uses one of the slots for health checks.
     is_for_probes: bool,
     /// Whether the TLS handshake is not complete yet.
@@ -72,10 +72,10 @@ pub(super) struct Connection {
 }
 
 impl Connection {
-    fn new(number: u64, places: Rc<ConnectionSlots>, is_for_probes: bool) -> Self {
+    fn new(number: u64, slots: Rc<ConnectionSlots>, is_for_probes: bool) -> Self {
         Self {
             number,
-            places,
+            slots,
             is_for_probes,
             is_in_handshake: Cell::new(false),
             framing: RefCell::default(),
@@ -128,9 +128,9 @@ impl Connection {
     /// incomplete: otherwise requests with incomplete bodies could hold all slots.
     fn take_turns(self: &Rc<Self>) {
         if self.is_unread.get() || !self.is_serving.get() || self.is_within_body() {
-            self.places.wait(self);
+            self.slots.wait(self);
         } else {
-            self.places.wait_no_more(self);
+            self.slots.wait_no_more(self);
         }
     }
 
@@ -186,7 +186,7 @@ impl Connection {
         self.is_serving.set(false);
         self.ends_with_client.set(false);
         self.is_answered.set(self.is_for_probes);
-        self.places.wait(self);
+        self.slots.wait(self);
         if self.has_more.get() || self.is_for_probes || self.is_client_done.get() {
             self.wake();
         }
@@ -204,7 +204,7 @@ impl Connection {
     }
 }
 
-impl Departure for Connection {
+impl Disconnect for Connection {
     fn end_with_client(&self) {
         self.ends_with_client.set(true);
         if self.is_client_done.get() {
@@ -258,7 +258,7 @@ impl Serving {
         let kind = head.headers().get(CONTENT_TYPE);
         let is_endless = kind.is_some_and(|kind| kind.as_bytes() == EVENT_STREAM.as_bytes());
         match body.try_into_bytes() {
-            Ok(bytes) => BoxBody::new(Pieces(bytes)),
+            Ok(bytes) => BoxBody::new(Chunks(bytes)),
             Err(body) => BoxBody::new(Sent { body, serving: self, is_endless }),
         }
     }
@@ -270,7 +270,7 @@ impl Drop for Serving {
     }
 }
 
-const PIECE_BYTES: usize = 32 << 10;
+const CHUNK_BYTES: usize = 32 << 10;
 
 /// A body that is produced while it is sent.
 struct Sent {
@@ -303,9 +303,9 @@ impl MessageBody for Sent {
 
 /// A body in memory. actix-http copies what it gets into the connection's buffer. If that were the
 /// whole body, a client that reads nothing would cost as much.
-struct Pieces(Bytes);
+struct Chunks(Bytes);
 
-impl MessageBody for Pieces {
+impl MessageBody for Chunks {
     type Error = Infallible;
 
     fn size(&self) -> BodySize {
@@ -316,7 +316,7 @@ impl MessageBody for Pieces {
         mut self: Pin<&mut Self>,
         _: &mut Context<'_>,
     ) -> Poll<Option<Result<Bytes, Infallible>>> {
-        let length = self.0.len().min(PIECE_BYTES);
+        let length = self.0.len().min(CHUNK_BYTES);
         Poll::Ready((length > 0).then(|| Ok(self.0.split_to(length))))
     }
 }

@@ -25,24 +25,24 @@ const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The slots of one thread. A slot for health checks never serves other requests.
 pub(crate) struct ConnectionSlots {
-    ordinary: Room,
-    for_probes: Room,
+    ordinary: Capacity,
+    for_probes: Capacity,
     last_number: Cell<u64>,
     closed: [Counter; Reason::ALL.len()],
 }
 
 /// Slots of one kind, and their connections that wait for their clients.
-struct Room {
+struct Capacity {
     /// How many connections may be open before a new one replaces an old one.
-    places: usize,
+    slots: usize,
     open: Cell<usize>,
     /// Ordered by the start of the wait: the first connection has waited longest.
     waiting: RefCell<BTreeMap<(Instant, u64), Rc<Connection>>>,
 }
 
-impl Room {
-    fn new(places: usize) -> Self {
-        Self { places, open: Cell::new(0), waiting: RefCell::default() }
+impl Capacity {
+    fn new(slots: usize) -> Self {
+        Self { slots, open: Cell::new(0), waiting: RefCell::default() }
     }
 }
 
@@ -69,16 +69,16 @@ impl Reason {
 impl ConnectionSlots {
     /// Creates the slots, and the loop that closes their overdue connections.
     pub(crate) fn open(connections_max: usize) -> (Rc<Self>, impl Future<Output = ()>) {
-        let places = Rc::new(Self::new(connections_max));
-        let sweep = sweep(Rc::downgrade(&places));
-        (places, sweep)
+        let slots = Rc::new(Self::new(connections_max));
+        let sweep = sweep(Rc::downgrade(&slots));
+        (slots, sweep)
     }
 
     fn new(connections_max: usize) -> Self {
         let for_probes = connections_max.div_ceil(PROBES_SHARE).min(connections_max / 2);
         Self {
-            ordinary: Room::new(connections_max - for_probes),
-            for_probes: Room::new(for_probes),
+            ordinary: Capacity::new(connections_max - for_probes),
+            for_probes: Capacity::new(for_probes),
             last_number: Cell::new(0),
             closed: Reason::ALL
                 .map(|reason| table::HTTP_CONNECTIONS_CLOSED.counter(&[reason.as_str()])),
@@ -89,12 +89,12 @@ impl ConnectionSlots {
     /// waited longest for its client is closed. If none waits, the new connection may only make
     /// health checks. It then replaces another connection of that kind if necessary.
     pub(super) fn admit(self: &Rc<Self>) -> Rc<Connection> {
-        let is_for_probes = !self.make_room(&self.ordinary);
+        let is_for_probes = !self.make_space(&self.ordinary);
         if is_for_probes {
-            self.make_room(&self.for_probes);
+            self.make_space(&self.for_probes);
         }
-        let room = self.room(is_for_probes);
-        room.open.set(room.open.get() + 1);
+        let capacity = self.capacity(is_for_probes);
+        capacity.open.set(capacity.open.get() + 1);
         self.last_number.set(self.last_number.get() + 1);
         let connection =
             Rc::new(Connection::new(self.last_number.get(), Rc::clone(self), is_for_probes));
@@ -102,7 +102,7 @@ impl ConnectionSlots {
         connection
     }
 
-    const fn room(&self, is_for_probes: bool) -> &Room {
+    const fn capacity(&self, is_for_probes: bool) -> &Capacity {
         if is_for_probes { &self.for_probes } else { &self.ordinary }
     }
 
@@ -112,16 +112,16 @@ impl ConnectionSlots {
         if !connection.is_closed.get() {
             let since = Instant::now();
             connection.waits_since.set(Some(since));
-            let room = self.room(connection.is_for_probes);
-            room.waiting.borrow_mut().insert((since, connection.number), Rc::clone(connection));
+            let capacity = self.capacity(connection.is_for_probes);
+            capacity.waiting.borrow_mut().insert((since, connection.number), Rc::clone(connection));
         }
     }
 
     /// Records that the connection no longer waits for its client.
     pub(super) fn wait_no_more(&self, connection: &Connection) {
         if let Some(since) = connection.waits_since.take() {
-            let room = self.room(connection.is_for_probes);
-            room.waiting.borrow_mut().remove(&(since, connection.number));
+            let capacity = self.capacity(connection.is_for_probes);
+            capacity.waiting.borrow_mut().remove(&(since, connection.number));
         }
     }
 
@@ -129,8 +129,8 @@ impl ConnectionSlots {
     pub(super) fn leave(&self, connection: &Connection) {
         self.wait_no_more(connection);
         if !connection.is_closed.replace(true) {
-            let room = self.room(connection.is_for_probes);
-            room.open.set(room.open.get() - 1);
+            let capacity = self.capacity(connection.is_for_probes);
+            capacity.open.set(capacity.open.get() - 1);
         }
     }
 
@@ -141,19 +141,19 @@ impl ConnectionSlots {
     }
 
     /// Whether a slot is free. If necessary, closes the connection that has waited longest.
-    fn make_room(&self, room: &Room) -> bool {
-        if room.open.get() < room.places {
+    fn make_space(&self, capacity: &Capacity) -> bool {
+        if capacity.open.get() < capacity.slots {
             return true;
         }
-        let longest = room.waiting.borrow().values().next().cloned();
+        let longest = capacity.waiting.borrow().values().next().cloned();
         longest.inspect(|connection| self.close(connection, Reason::Crowded)).is_some()
     }
 
     /// Closes the connections that have waited too long for their clients.
     fn close_overdue(&self, now: Instant) {
         let waited = |(since, _): &(Instant, u64)| now.saturating_duration_since(*since);
-        for room in [&self.ordinary, &self.for_probes] {
-            let overdue: Vec<_> = room
+        for capacity in [&self.ordinary, &self.for_probes] {
+            let overdue: Vec<_> = capacity
                 .waiting
                 .borrow()
                 .iter()
@@ -182,12 +182,12 @@ impl Connection {
     }
 }
 
-async fn sweep(places: Weak<ConnectionSlots>) {
+async fn sweep(slots: Weak<ConnectionSlots>) {
     let mut ticks = tokio::time::interval(SWEEP_INTERVAL);
     loop {
         ticks.tick().await;
-        let Some(places) = places.upgrade() else { return };
-        places.close_overdue(Instant::now());
+        let Some(slots) = slots.upgrade() else { return };
+        slots.close_overdue(Instant::now());
     }
 }
 

@@ -41,7 +41,7 @@ impl Deref for Slot {
 
 impl Drop for Slot {
     fn drop(&mut self) {
-        self.0.places.leave(&self.0);
+        self.0.slots.leave(&self.0);
     }
 }
 
@@ -56,8 +56,8 @@ pub(crate) struct LimitedStream {
 
 impl LimitedStream {
     /// Assigns a slot to the connection.
-    pub(crate) fn new(io: TcpStream, places: &Rc<ConnectionSlots>) -> Self {
-        Self::over(Box::new(io), Rc::new(Slot(places.admit())))
+    pub(crate) fn new(io: TcpStream, slots: &Rc<ConnectionSlots>) -> Self {
+        Self::over(Box::new(io), Rc::new(Slot(slots.admit())))
     }
 
     fn over(io: Box<dyn Io>, connection: Rc<Slot>) -> Self {
@@ -72,10 +72,10 @@ impl LimitedStream {
     /// Fails if the client does not speak TLS, or the connection was closed.
     pub(crate) async fn secured(
         io: TcpStream,
-        places: &Rc<ConnectionSlots>,
+        slots: &Rc<ConnectionSlots>,
         tls: TlsMaterial,
     ) -> io::Result<Self> {
-        let connection = Rc::new(Slot(places.admit()));
+        let connection = Rc::new(Slot(slots.admit()));
         connection.is_in_handshake.set(true);
         let mut handshake = pin!(TlsAcceptor::from(tls.server_config()).accept(io));
         let secured = poll_fn(|cx| {

@@ -24,7 +24,8 @@ async fn response(path: &str) -> (StatusCode, String, Value) {
         Ok(response) => response.into_parts().1.map_into_boxed_body(),
         Err(error) => error.error_response(),
     };
-    let (status, id) = (response.status(), response.headers().get(X_REQUEST_ID).cloned());
+    let status = response.status();
+    let id = response.headers().get(X_REQUEST_ID).cloned();
     let body = actix_web::body::to_bytes(response.into_body()).await.unwrap();
     (status, id.unwrap().to_str().unwrap().to_owned(), serde_json::from_slice(&body).unwrap())
 }

@@ -24,7 +24,7 @@ pub(in crate::membership) async fn promote(
 ) -> Result<(), AdminError> {
     let _changing = begin(local).await?;
     let member = find(local, id)?;
-    if member.standing == MemberRole::Voter {
+    if member.role == MemberRole::Voter {
         return Ok(());
     }
     // After each change of members the leader has to learn again which entries each member has.
@@ -48,7 +48,7 @@ pub(in crate::membership) async fn promote(
 pub(in crate::membership) async fn demote(local: &LocalNode, id: NodeId) -> Result<(), AdminError> {
     let _changing = begin(local).await?;
     local.future_voters.lock().remove(&id);
-    if find(local, id)?.standing == MemberRole::Learner {
+    if find(local, id)?.role == MemberRole::Learner {
         return Ok(());
     }
     let change_of_voters = leave(local, id).await?;
@@ -62,7 +62,7 @@ pub(in crate::membership) async fn demote(local: &LocalNode, id: NodeId) -> Resu
 pub(in crate::membership) async fn remove(local: &LocalNode, id: NodeId) -> Result<(), AdminError> {
     let _changing = begin(local).await?;
     local.future_voters.lock().remove(&id);
-    match find(local, id)?.standing {
+    match find(local, id)?.role {
         MemberRole::Learner => {
             change(local, ChangeMembers::RemoveNodes(BTreeSet::from([id])), false).await?;
         }
@@ -85,7 +85,7 @@ pub(in crate::membership) async fn complete_changes(local: Arc<LocalNode>) {
         for id in future_voters {
             let is_over = match find(&local, id) {
                 Err(_) => true,
-                Ok(member) if member.standing == MemberRole::Voter => true,
+                Ok(member) if member.role == MemberRole::Voter => true,
                 Ok(member) if !is_ready(&local, &member) => !local.is_openraft_leader(),
                 Ok(_) => match promote(&local, id).await {
                     Ok(()) => true,

@@ -246,15 +246,15 @@ impl OtherLists {
             self.0.remove(peer);
             return false;
         }
-        let is_news = self.0.insert(peer.to_owned());
-        if is_news {
+        let is_notable = self.0.insert(peer.to_owned());
+        if is_notable {
             tracing::error!(
                 peer,
                 "raft.peers of this node and of the peer differ: write the same list on all first \
                  members, or they may not form one cluster"
             );
         }
-        is_news
+        is_notable
     }
 }
 

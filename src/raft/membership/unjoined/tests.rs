@@ -10,7 +10,8 @@ fn list(names: &[&str]) -> InitialMembers {
 
 #[test]
 fn numbers_follow_from_the_names_and_not_from_the_order_of_the_list() {
-    let (a, b) = (list(&["c-1", "c-2", "c-3"]), list(&["c-3", "c-1", "c-2"]));
+    let a = list(&["c-1", "c-2", "c-3"]);
+    let b = list(&["c-3", "c-1", "c-2"]);
     assert_eq!(a, b);
     assert_eq!(a.id_of("c-1"), Some(NodeId(1)));
     assert_eq!(a.digest(), b.digest());

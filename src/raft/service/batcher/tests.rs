@@ -4,22 +4,25 @@ use super::*;
 use zkpnet_ledger::{Attempt, TaskId, TenantId, UnixMillis, WorkerId};
 
 fn proposal(command: Command) -> Proposal {
-    let room = Arc::new(Semaphore::new(1)).try_acquire_owned().unwrap();
+    let capacity = Arc::new(Semaphore::new(1)).try_acquire_owned().unwrap();
     Proposal {
         command: LogCommand::Current(command),
         bytes: 1,
-        answer: Responder::new(room, Box::new(drop)),
+        answer: Responder::new(capacity, Box::new(drop)),
     }
 }
 
 fn start() -> Proposal {
     let worker = WorkerId::new("worker-1").unwrap();
-    let (task, attempt, at) = (TaskId(uuid::Uuid::from_u128(1)), Attempt(1), UnixMillis(1));
+    let task = TaskId(uuid::Uuid::from_u128(1));
+    let attempt = Attempt(1);
+    let at = UnixMillis(1);
     proposal(Command::StartAttempt { task, attempt, worker, at })
 }
 
 fn cancel() -> Proposal {
-    let (task, at) = (TaskId(uuid::Uuid::from_u128(1)), UnixMillis(1));
+    let task = TaskId(uuid::Uuid::from_u128(1));
+    let at = UnixMillis(1);
     proposal(Command::CancelTask { tenant: TenantId::DEFAULT, task, at })
 }
 
@@ -45,7 +48,7 @@ async fn what_is_patient_goes_alone_when_nobody_comes() {
     let (sender, mut queue) = mpsc::channel(8);
     let mut ahead = VecDeque::new();
     let queued = start();
-    let due = queued.answer.queued_at + PATIENCE;
+    let due = queued.answer.queued_at + WAIT_LIMIT;
     sender.try_send(vec![queued]).unwrap();
     assert!(gather(&mut queue, &mut ahead, 8).await);
     assert_eq!(kinds(&ahead), [true]);

@@ -12,7 +12,7 @@ pub(super) use unjoined::wait;
 use super::Shared;
 use super::contacts::Contact;
 use super::frames::{self, Failure, Stream, ToAcceptor, ToDialler, WireError};
-use super::handshake::{self, Claim, Credentials, HandshakeError, Hello, Purpose, Welcome};
+use super::handshake::{self, Credentials, HandshakeError, Hello, PeerClaim, Purpose, Welcome};
 use super::lane::{AbortOnDrop, HANDSHAKE_TIME_LIMIT};
 use super::refusal::Refusal;
 use crate::transport::{PeerReply, PeerRequest};
@@ -193,7 +193,7 @@ fn validate(shared: &Shared, node: NodeId, hello: &Hello) -> Result<(), Refusal>
         Purpose::NonMember => (None, None),
     };
     let recorded = identity.and_then(|(dialler, _)| shared.recorded_store(dialler));
-    let claim = Claim {
+    let claim = PeerClaim {
         identity,
         expected,
         name: &hello.name,
@@ -251,7 +251,7 @@ async fn answer(
     replies: mpsc::Sender<Vec<u8>>,
 ) -> WireError {
     let bytes_max = shared.options.frame_bytes_max;
-    let room = Arc::new(Semaphore::new(IN_FLIGHT_MAX));
+    let capacity = Arc::new(Semaphore::new(IN_FLIGHT_MAX));
     let mut handlers = JoinSet::new();
     let on_part = |bytes| {
         if let Some(endpoint) = shared.endpoint().filter(|_| who.member.is_some()) {
@@ -277,10 +277,11 @@ async fn answer(
                 }
             }
             ToAcceptor::Request { id, request } => {
-                let Ok(permit) = room.clone().acquire_owned().await else {
+                let Ok(permit) = capacity.clone().acquire_owned().await else {
                     return WireError::Closed;
                 };
-                let (shared, replies) = (shared.clone(), replies.clone());
+                let shared = shared.clone();
+                let replies = replies.clone();
                 handlers.spawn(async move {
                     let reply = handle(&shared, who, *request).await;
                     // The receiver is gone if the connection has ended.

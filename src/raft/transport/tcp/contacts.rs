@@ -46,7 +46,8 @@ impl Contact {
 
 impl Contacts {
     pub(super) fn open(&self, node: NodeId, process: ProcessId) -> Arc<Contact> {
-        let (heard, is_over) = (Mutex::new(Instant::now()), watch::Sender::new(false));
+        let heard = Mutex::new(Instant::now());
+        let is_over = watch::Sender::new(false);
         let contact = Arc::new(Contact { process, heard, is_over, asked: Notify::new() });
         let mut contacts = self.0.lock();
         contacts.retain(|_, open| {

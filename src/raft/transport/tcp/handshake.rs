@@ -117,7 +117,7 @@ pub(super) struct PeerValidator<'a> {
 
 /// What the other side claims, and what is recorded about its node id.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Claim<'a> {
+pub(super) struct PeerClaim<'a> {
     /// The other side's node id and storage. `None` if one of the two is a joining node.
     pub(super) identity: Option<(NodeId, StoreId)>,
     /// The node that the dialler expected, and the one that it has reached.
@@ -131,7 +131,7 @@ pub(super) struct Claim<'a> {
 
 impl PeerValidator<'_> {
     /// Checks whether the two sides may communicate. Each side checks the other.
-    pub(super) fn validate(&self, claim: &Claim<'_>) -> Result<(), Refusal> {
+    pub(super) fn validate(&self, claim: &PeerClaim<'_>) -> Result<(), Refusal> {
         if let (Some(ours), Some(theirs)) = (self.cluster, claim.cluster)
             && ours != theirs
         {

@@ -148,7 +148,7 @@ impl Pending {
         waiting.silent_since.map(|since| since.elapsed())
     }
 
-    fn has_room(&self) -> bool {
+    fn has_capacity(&self) -> bool {
         self.waiting.lock().replies.len() < IN_FLIGHT_MAX
     }
 
@@ -236,7 +236,7 @@ impl Lane {
                     break (None, error.to_string());
                 }
             }
-            let has_room = pending.has_room();
+            let has_capacity = pending.has_capacity();
             tokio::select! {
                 ended = &mut replies.0 => {
                     break (
@@ -259,8 +259,8 @@ impl Lane {
                         break (None, reason);
                     }
                 }
-                () = pending.activity.notified(), if !has_room => {}
-                received = self.queue.recv(), if has_room => match received {
+                () = pending.activity.notified(), if !has_capacity => {}
+                received = self.queue.recv(), if has_capacity => match received {
                     Some(outgoing) => next = Some(outgoing),
                     None => break (None, "the transport is closed".to_owned()),
                 },

@@ -29,7 +29,7 @@ use contacts::Contacts;
 use frames::{Failure, ToAcceptor};
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
-use handshake::{Claim, PeerValidator};
+use handshake::{PeerClaim, PeerValidator};
 use lane::{Lane, LaneKind, Outgoing, QUEUE_MAX, Ticket};
 use parking_lot::Mutex;
 use refusal::Reports;
@@ -213,7 +213,7 @@ impl TcpTransport {
     pub async fn failed(&self) -> String {
         let mut failure = self.shared.failure.subscribe();
         // `self` has the sender, so the channel stays open.
-        let reason = failure.wait_for(Option::is_some).await.ok().and_then(|it| it.clone());
+        let reason = failure.wait_for(Option::is_some).await.ok().and_then(|value| value.clone());
         format!("the Raft port has failed: {}", reason.unwrap_or_default())
     }
 
@@ -283,7 +283,8 @@ impl PeerTransport for TcpTransport {
         request: PeerRequest,
         time_limit: Duration,
     ) -> BoxFuture<'static, Result<PeerReply, TransportError>> {
-        let (shared, address) = (self.shared.clone(), member.address.clone());
+        let shared = self.shared.clone();
+        let address = member.address.clone();
         Box::pin(async move {
             let deadline = Instant::now() + time_limit;
             let unreachable = |reason: String| TransportError::Unreachable { to, reason };
@@ -414,8 +415,9 @@ impl Shared {
         recorded.or_else(|| self.seen.lock().get(&node).copied())
     }
 
-    fn validate(&self, node: Option<NodeId>, claim: &Claim<'_>) -> Result<(), Refusal> {
-        let (cluster, print) = (self.cluster(), self.data_key_print());
+    fn validate(&self, node: Option<NodeId>, claim: &PeerClaim<'_>) -> Result<(), Refusal> {
+        let cluster = self.cluster();
+        let print = self.data_key_print();
         PeerValidator { node, cluster, data_key_print: &print }.validate(claim)
     }
 
@@ -481,7 +483,8 @@ impl Shared {
         if let Refusal::Outdated { reason, .. } = &refusal
             && let (Some(endpoint), Some(runtime)) = (self.endpoint(), self.runtime.get())
         {
-            let (reason, text) = (reason.clone(), refusal.to_string());
+            let reason = reason.clone();
+            let text = refusal.to_string();
             runtime.spawn(
                 async move { endpoint.handler().was_found_outdated(by, reason, text).await },
             );

@@ -10,9 +10,9 @@ fn page(client: &Client, path: &str) -> Response {
 }
 
 fn entries(client: &Client, query: &str) -> Vec<Value> {
-    let answer = client.get(&format!("{AUDIT}?{query}"));
-    assert_eq!(answer.status, 200, "{}", answer.text);
-    answer.json()["entries"].as_array().unwrap().clone()
+    let response = client.get(&format!("{AUDIT}?{query}"));
+    assert_eq!(response.status, 200, "{}", response.text);
+    response.json()["entries"].as_array().unwrap().clone()
 }
 
 #[test]
@@ -25,9 +25,9 @@ fn an_operator_reads_any_tenants_task_and_changes_none() {
     let task = id_of(&owner.post("/api/v1/tasks/merkle", &statement));
     let path = format!("{TASKS}/{task}");
     for path in [path.clone(), format!("{path}?wait=1ms"), format!("{path}/explain")] {
-        let answer = operator.get(&path);
-        assert_eq!(answer.json()["tenant"], "seen", "{path}: {}", answer.text);
-        assert!(!answer.text.contains("5ec2e7"), "{}", answer.text);
+        let response = operator.get(&path);
+        assert_eq!(response.json()["tenant"], "seen", "{path}: {}", response.text);
+        assert!(!response.text.contains("5ec2e7"), "{}", response.text);
         assert_eq!(owner.get(&path).json().get("tenant"), None);
     }
     assert!(!operator.get(TASKS).text.contains(&task));

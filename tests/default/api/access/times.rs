@@ -29,7 +29,7 @@ fn routes_with_times(client: &Client, task: &str) -> Vec<(String, bool)> {
     let events = client.service.events(&format!("{path}/events"), &[("authorization", &bearer)]);
     let event = events.unwrap().next().unwrap().data;
     let results = client.post(&format!("{TASKS}/results"), &json!({"task_ids": [task]})).json();
-    let mut answers = vec![("events".to_owned(), event), ("results by id".to_owned(), results)];
+    let mut responses = vec![("events".to_owned(), event), ("results by id".to_owned(), results)];
     for path in [
         format!("{path}?wait=1s"),
         format!("{path}/explain"),
@@ -38,13 +38,13 @@ fn routes_with_times(client: &Client, task: &str) -> Vec<(String, bool)> {
         format!("{TASKS}/results"),
         format!("/api/v1/proof/{task}/detail"),
     ] {
-        let answer = client.get(&path).json();
-        answers.push((path, answer));
+        let response = client.get(&path).json();
+        responses.push((path, response));
     }
     let mut found = Vec::new();
-    for (route, answer) in answers {
-        assert!(answer.to_string().contains(task), "{route}: {answer}");
-        found.push((route, !exact_times(&answer).is_empty()));
+    for (route, response) in responses {
+        assert!(response.to_string().contains(task), "{route}: {response}");
+        found.push((route, !exact_times(&response).is_empty()));
     }
     for (path, mark) in [
         (format!("/tasks/{task}"), "Completed in"),
@@ -76,8 +76,8 @@ fn only_the_submitter_and_admins_see_how_long_a_task_took() {
     }
     // A retry would show the colleague exact times. The submitter and admins pass this check.
     for (client, is_refused) in [(&submitter, false), (&admin, false), (&colleague, true)] {
-        let answer = client.post(&format!("{TASKS}/{task}/retry"), &json!({}));
-        assert_eq!(answer.text.contains("only its submitter"), is_refused, "{}", answer.text);
+        let response = client.post(&format!("{TASKS}/{task}/retry"), &json!({}));
+        assert_eq!(response.text.contains("only its submitter"), is_refused, "{}", response.text);
     }
     let id_ms = u64::from_str_radix(&task.replace('-', "")[..12], 16).unwrap();
     assert_eq!(id_ms % 60_000, 0, "{task}");

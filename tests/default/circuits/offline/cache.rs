@@ -24,7 +24,8 @@ fn entries(folder: &Folder, cache: &str) -> Vec<PathBuf> {
 
 #[test]
 fn both_commands_share_an_entry_and_replace_a_damaged_one() {
-    let (folder, home) = (Folder::with_circuit("bn128"), [("HOME", "")]);
+    let folder = Folder::with_circuit("bn128");
+    let home = [("HOME", "")];
     run(&folder, "wtns calculate", &home);
     let [entry] = entries(&folder, ".cache/zkpnet").try_into().unwrap();
     let prove =

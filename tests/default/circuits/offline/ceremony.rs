@@ -126,7 +126,7 @@ fn a_ceremony_in_turns_verifies_in_both_tools_and_its_key_proves_with_snarkjs() 
     let node = node_that_requires_a_ceremony(data.path());
     let orders = [[Tool::Zkpnet, Tool::Snarkjs], [Tool::Snarkjs, Tool::Zkpnet]];
     for ((curve, _), (number, tools)) in
-        CURVES.iter().flat_map(|it| (0..).zip(orders).map(move |order| (it, order)))
+        CURVES.iter().flat_map(|curve| (0..).zip(orders).map(move |order| (curve, order)))
     {
         let folder = Folder::with_circuit(curve);
         let both_show = |line: &str, verdict: &str, hashes: &[String]| {

@@ -19,7 +19,7 @@ pub(super) fn with_powers() -> Folder {
 
 pub(super) fn files_in(folder: &Folder) -> BTreeMap<std::ffi::OsString, Vec<u8>> {
     let entries = std::fs::read_dir(folder.path("")).unwrap().map(Result::unwrap);
-    entries.map(|it| (it.file_name(), std::fs::read(it.path()).unwrap())).collect()
+    entries.map(|entry| (entry.file_name(), std::fs::read(entry.path()).unwrap())).collect()
 }
 
 #[test]
@@ -95,7 +95,8 @@ fn powers_that_do_not_suit_are_refused_with_the_remedy_and_change_no_file() {
 #[test]
 #[ignore = "is slow"]
 fn powers_that_do_not_suit_the_key_are_refused_before_any_upload() {
-    let (folder, data) = (with_powers(), tempfile::tempdir().unwrap());
+    let folder = with_powers();
+    let data = tempfile::tempdir().unwrap();
     folder.copy(&fixture("bls12381.ptau"), "other.ptau");
     folder.copy(&fixture("bn128.zkey"), "key.zkey");
     folder.ends(0, "powersoftau new bn128 3 small.ptau");
@@ -178,8 +179,11 @@ fn default_names_and_aliases_lead_to_a_verified_key_and_entropy_is_kept_nowhere(
     // A key can take its own place.
     let mut contribute = folder.command("zkc circuit_final.zkey circuit_final.zkey -v -e mumble");
     let said = succeeded(contribute.arg("-n=Ann\u{1b}[2J Lee"));
-    let has_entropy = |bytes: &[u8]| bytes.windows(6).any(|it| it == b"mumble");
-    assert!(!has_entropy(said.as_bytes()) && !files_in(&folder).values().any(|it| has_entropy(it)));
+    let has_entropy = |bytes: &[u8]| bytes.windows(6).any(|window| window == b"mumble");
+    assert!(
+        !has_entropy(said.as_bytes())
+            && !files_in(&folder).values().any(|content| has_entropy(content))
+    );
     folder.says(0, "zkv", "contribution #2 Ann[2J Lee:");
 }
 
@@ -195,7 +199,8 @@ fn a_killed_step_has_shown_its_progress_and_leaves_all_files_as_they_were() {
     let mut step = folder.command("powersoftau beacon old.ptau new.ptau 01 55");
     let logs = Folder::new();
     let step = Process::start(&mut step, &logs.path("log"));
-    let said = poll_until("the time left", || Some(step.said()).filter(|it| it.contains("left)")));
+    let said =
+        poll_until("the time left", || Some(step.said()).filter(|output| output.contains("left)")));
     step.kill();
     assert!(said.contains("contributing: 0 % (about "), "{said}");
     assert!(files_in(&folder) == before);

@@ -15,7 +15,8 @@ fn send(from: &Folder, to: &Folder, names: &[&str]) {
 
 #[test]
 fn a_secret_goes_only_to_a_key_that_is_the_users_own_or_checked() {
-    let (ann, ben) = (with_powers(), Folder::new());
+    let ann = with_powers();
+    let ben = Folder::new();
     std::fs::create_dir(ann.path("out")).unwrap();
     ann.ends(0, "g16s circuit.r1cs powersoftau.ptau out/0.zkey");
     ann.ends(0, "zkb out/0.zkey out/1.zkey 01 10");

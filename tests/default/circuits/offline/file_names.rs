@@ -40,7 +40,8 @@ fn an_output_replaces_no_input_and_no_other_output() {
 #[test]
 #[cfg_attr(windows, ignore = "needs Unix: symbolic links")]
 fn a_symbolic_link_hides_no_input_and_no_other_output() {
-    let (folder, other) = (Folder::with_circuit("bn128"), Folder::new());
+    let folder = Folder::with_circuit("bn128");
+    let other = Folder::new();
     symlink("input.json", folder.path("soft"));
     symlink(folder.path(""), other.path("link"));
     let before = files_in(&folder);
@@ -62,7 +63,8 @@ fn a_script_runs_again_over_its_outputs() {
 
 #[test]
 fn a_download_replaces_only_a_file_of_its_kind_and_only_with_force() {
-    let (folder, data) = (Folder::with_circuit("bn128"), tempfile::tempdir().unwrap());
+    let folder = Folder::with_circuit("bn128");
+    let data = tempfile::tempdir().unwrap();
     let node = DevNode::start(data.path(), &[]);
     let export = format!("circuit export range --server {}", node.client.address());
     folder.ends(0, &export);
@@ -91,7 +93,8 @@ fn control_characters_in_names_are_escaped() {
     const SHOWN: &str = r"a\u001b[2J\u0007\u000d\u000a\u0009\u009b\u202ez";
     let folder = Folder::new();
     folder.copy(&super::ceremony::fixture("bn128.zkey"), "key.zkey");
-    let is_text = |said: &str| said.chars().all(|it| matches!(it, ' '..='~' | '\n' | '\t'));
+    let is_text =
+        |said: &str| said.chars().all(|character| matches!(character, ' '..='~' | '\n' | '\t'));
     for line in [
         "groth16 fullprove NAME",
         "zkey prepare key.zkey NAME.zkey",

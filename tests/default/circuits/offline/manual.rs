@@ -91,13 +91,14 @@ fn the_quick_start_leads_from_a_compiled_circuit_to_a_ceremony_on_both_curves() 
 #[test]
 #[cfg_attr(windows, ignore = "needs Unix: sh")]
 fn the_readme_and_the_quick_start_lead_in_sequence_to_the_files_of_a_proof() {
-    let (home, data) = (Folder::new(), tempfile::tempdir().unwrap());
+    let home = Folder::new();
+    let data = tempfile::tempdir().unwrap();
     let node = DevNode::start(data.path(), &[]);
     let checkout = Path::new(env!("CARGO_MANIFEST_DIR"));
     let said = run(&node, checkout, &blocks(README, "A first proof"));
     let task: Value = serde_json::from_str(said.lines().last().unwrap()).unwrap();
     let [commitment, today, years] =
-        [0, 1, 2].map(|place| &task["snarkjs"]["publicSignals"][place]);
+        [0, 1, 2].map(|position| &task["snarkjs"]["publicSignals"][position]);
     let shown = format!("[{}…\", {today}, {years}]", &commitment.to_string()[..11]);
     assert!(task["status"] == "completed" && README.contains(&shown), "{shown}: {task}");
 
@@ -132,8 +133,10 @@ fn the_example_is_the_fixture_without_a_proof() {
 #[test]
 #[ignore = "is slow; scripts/test.sh runs it"]
 fn the_ceremonies_for_built_in_circuits_lead_to_the_origin_ceremony() {
-    let (folder, data) = (Folder::new(), tempfile::tempdir().unwrap());
-    let (node, here) = (node_that_requires_a_ceremony(data.path()), folder.path(""));
+    let folder = Folder::new();
+    let data = tempfile::tempdir().unwrap();
+    let node = node_that_requires_a_ceremony(data.path());
+    let here = folder.path("");
     let inputs = json!({"min": 18, "max": 150, "message": 1, "value": 34, "blinding": "0x7c1e94d2a85f03b6e9417ad0c35b82f6d1"});
     folder.write("input.json", inputs.to_string());
     let refusal = said_with(1, &prove(&node.client, "range", &folder.path("input.json")));

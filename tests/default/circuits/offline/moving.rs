@@ -114,9 +114,9 @@ fn follow_the_guide(folder: &Folder, circom: &str, left_out: &str) {
     script.extend(chosen);
     script.push("echo \"$TASK\" > task");
     let said = run(&node, &folder.path(""), &script);
-    let answer = format!("0x{:064x}\n", 1);
-    assert!(said.contains("key origin ceremony") && said.ends_with(&answer), "{said}");
-    assert!(GUIDE.contains(&answer));
+    let response = format!("0x{:064x}\n", 1);
+    assert!(said.contains("key origin ceremony") && said.ends_with(&response), "{said}");
+    assert!(GUIDE.contains(&response));
     let (inputs, signals) = first_member("bls12381");
     assert_eq!(folder.json("input.json"), inputs);
     assert_eq!(folder.json("evm/public.json"), signals);

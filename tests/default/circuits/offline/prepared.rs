@@ -89,7 +89,8 @@ fn a_prepared_key_replaces_another_key_only_with_force() {
 #[test]
 #[ignore = "is slow"]
 fn a_service_checks_a_prepared_key_and_proves_with_it() {
-    let (folder, data) = (Folder::with_circuit("bn128"), tempfile::tempdir().unwrap());
+    let folder = Folder::with_circuit("bn128");
+    let data = tempfile::tempdir().unwrap();
     folder.ends(0, "zkey prepare circuit_final.zkey alone.zkey");
     folder.ends(0, "zkey prepare circuit_final.zkey with.zkey --r1cs circuit.r1cs");
     let mut damaged = std::fs::read(folder.path("with.zkey")).unwrap();
@@ -99,7 +100,8 @@ fn a_service_checks_a_prepared_key_and_proves_with_it() {
     folder.write("damaged.zkey", damaged);
 
     let node = DevNode::start(data.path(), &[]);
-    let (client, expected) = (&node.client, age_check("bn128", ""));
+    let client = &node.client;
+    let expected = age_check("bn128", "");
     let add = |name, files: &[&str]| {
         let files = files.iter().chain(&["circuit.wasm"]).map(|file| folder.path(file));
         add_files(client, name, &files.collect::<Vec<_>>())

@@ -7,7 +7,8 @@ use serde_json::{Value, json};
 
 #[test]
 fn a_task_writes_its_proof_and_shows_its_signals_in_the_order_of_the_verifier() {
-    let (folder, data) = (Folder::new(), tempfile::tempdir().unwrap());
+    let folder = Folder::new();
+    let data = tempfile::tempdir().unwrap();
     let node = DevNode::start(data.path(), &[]);
     let run =
         |code, line: &str| folder.ends(code, &format!("{line} --server {}", node.client.address()));

@@ -63,15 +63,18 @@ fn each_run_of_a_build_script_keeps_the_contributions_that_it_replaces() {
     for (kind, begin, contribute) in
         [("zkey", "g16s circuit.r1cs powersoftau.ptau", "zkc"), ("ptau", "ptn bn128 2", "ptc")]
     {
-        let (name, own) = (format!("a.{kind}"), format!("a.{kind}.2.bak"));
+        let name = format!("a.{kind}");
+        let own = format!("a.{kind}.2.bak");
         let build = format!("{contribute} 0.{kind} {name}");
-        let (begin, go_on) = (format!("{begin} 0.{kind}"), format!("{contribute} {name} {name}"));
+        let begin = format!("{begin} 0.{kind}");
+        let go_on = format!("{contribute} {name} {name}");
         for line in [&begin, &begin, &build, &go_on] {
             assert!(!folder.ends(0, line).contains(".bak"), "{line}");
         }
         folder.write(&own, "the user's own");
         let copies = ["bak", "3.bak", "4.bak"].map(|end| {
-            let (copy, deployed) = (format!("{name}.{end}"), bytes(&name));
+            let copy = format!("{name}.{end}");
+            let deployed = bytes(&name);
             folder.says(0, &build, &format!("{copy}; the copies in that folder take 0.0 MiB"));
             (copy, deployed)
         });
@@ -117,7 +120,8 @@ fn a_write_protected_file_stays_and_another_keeps_its_mode() {
 #[ignore = "needs root"]
 fn a_file_keeps_its_owner_and_a_mounted_one_gets_a_copy() {
     use std::os::unix::fs::{MetadataExt as _, chown};
-    let (folder, host) = (Folder::with_circuit("bn128"), Folder::new());
+    let folder = Folder::with_circuit("bn128");
+    let host = Folder::new();
     folder.write("public.json", "");
     chown(folder.path("public.json"), Some(1234), Some(4321)).unwrap();
     folder.write("proof.json", "");

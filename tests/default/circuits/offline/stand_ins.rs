@@ -92,7 +92,7 @@ impl Circuit {
             public_inputs: self.public_inputs,
             private_inputs: self.inputs - self.public_inputs,
             matrices,
-            coefficients: vec![std::array::from_fn(|place| u8::from(place == 0))],
+            coefficients: vec![std::array::from_fn(|position| u8::from(position == 0))],
         };
         self.graph.wires = wires;
         self.graph.prime = Some(*curve.scalar_modulus());

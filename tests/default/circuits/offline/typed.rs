@@ -138,7 +138,8 @@ fn typed_inputs_are_proved_without_a_service() {
 #[test]
 #[ignore = "is slow"]
 fn client_commands_take_typed_files_and_show_what_people_need() {
-    let (data, folder) = (tempfile::tempdir().unwrap(), Folder::with_typed_files());
+    let data = tempfile::tempdir().unwrap();
+    let folder = Folder::with_typed_files();
     let node = DevNode::start(data.path(), &[("ZKPNET_AUTH__REQUIRED", "true")]);
     let token = std::fs::read_to_string(data.path().join("admin.token")).unwrap();
     folder.write("bom.token", format!("\u{feff}{token}\r\n\r\n"));

@@ -15,7 +15,7 @@ struct ProgramCluster {
     client: Client,
     worker: Option<Process>,
     coordinator: Process,
-    places: Vec<Place>,
+    hosts: Vec<Host>,
     lab: Lab,
 }
 
@@ -23,20 +23,20 @@ impl ProgramCluster {
     /// `limits` are further keys of the entry in `worker.programs`.
     fn start(limits: &str) -> Self {
         let lab = Lab::new();
-        let places = lab.places(1, "coordinator");
+        let hosts = lab.hosts(1, "coordinator");
         let settings = [
             // A worker that a busy machine delays must not be lost.
             ("ZKPNET_TASKS__LEASE_DURATION", "60s".to_owned()),
             ("ZKPNET_TASKS__MAX_ATTEMPTS", "1".to_owned()),
             ("ZKPNET_LOG__LEVEL", "debug".to_owned()),
         ];
-        let coordinator = lab.coordinator_with(&places[0], &Entrance::Founds(&places), &settings);
-        lab.ready(&places[0]);
-        let client = places[0].client();
+        let coordinator = lab.coordinator_with(&hosts[0], &JoinMode::Founds(&hosts), &settings);
+        lab.ready(&hosts[0]);
+        let client = hosts[0].client();
         let mut add =
             add_files(&client, "age", &["circuit.r1cs", "circuit.sym", "circuit.zkey"].map(age));
         succeeded(add.arg("--token-file").arg(lab.path("token")));
-        let mut cluster = Self { client, worker: None, coordinator, places, lab };
+        let mut cluster = Self { client, worker: None, coordinator, hosts, lab };
         cluster.repair();
         cluster.start_worker(limits);
         cluster
@@ -66,7 +66,7 @@ impl ProgramCluster {
         // The worker inherits a descriptor, as from a careless service manager.
         let mut worker = Command::new("sh");
         worker.args(["-c", r#"exec "$0" "$@" 7< /etc/passwd"#]).arg(executable());
-        let (mut worker, pages) = self.lab.worker_of(worker, "worker", &self.places, &settings);
+        let (mut worker, pages) = self.lab.worker_of(worker, "worker", &self.hosts, &settings);
         worker.until_ready(&pages);
         self.worker = Some(worker);
     }
@@ -157,8 +157,8 @@ fn no_point_of_a_programs_proof_leaves_the_worker() {
 #[cfg_attr(target_os = "linux", ignore = "is slow")]
 fn a_failure_that_no_input_explains_is_the_workers_fault_and_no_output_is_in_a_log() {
     let cluster = ProgramCluster::start("");
-    let (spill, genuine) =
-        (r#"cat "$1"; cat "$1" >&2"#, fs::read_to_string(age("input.json")).unwrap());
+    let spill = r#"cat "$1"; cat "$1" >&2"#;
+    let genuine = fs::read_to_string(age("input.json")).unwrap();
     cluster.fails("witness", "exit 3", "exited with code 3, without reading its inputs");
     cluster.fails_on_inputs("age", &format!("{spill}; kill -SEGV $$"), "was ended by signal 11");
     cluster.fails("witness", "kill -KILL 0", "was ended by signal 9");
@@ -270,7 +270,7 @@ fn a_broken_program_loses_no_task_and_only_a_sound_program_refutes_it() {
     // The first worker has the key in memory, and its name comes first. So it gets each task first.
     cluster.fails_on_inputs("checked", "kill -SEGV $$", "signal 11");
     let prove_beside = |name, settings: &[(&'static str, String)], crashes| {
-        let (mut second, pages) = cluster.lab.worker_with(name, &cluster.places, settings);
+        let (mut second, pages) = cluster.lab.worker_with(name, &cluster.hosts, settings);
         second.until_ready(&pages);
         for _ in 0..crashes {
             poll_until("a task that the first worker fails", || {
@@ -486,7 +486,7 @@ fn a_program_gets_plain_inputs_in_memory_and_nothing_else_of_the_worker() {
     let files = cluster.read("files");
     assert!(files.lines().all(|file| file.starts_with("/memfd:")), "{files}");
     let environment = cluster.read("environment");
-    let mut names: Vec<_> = environment.lines().filter_map(|it| it.split('=').next()).collect();
+    let mut names: Vec<_> = environment.lines().filter_map(|line| line.split('=').next()).collect();
     names.sort_unstable();
     let own = ["OMP_NUM_THREADS", "PASSED", "PATH", "PROGRAM", "RAYON_NUM_THREADS", "TMPDIR"];
     assert_eq!(names, [&["AGE", "LAB"][..], &own].concat());
@@ -502,8 +502,10 @@ fn a_program_gets_plain_inputs_in_memory_and_nothing_else_of_the_worker() {
 #[cfg_attr(target_os = "linux", ignore = "is slow")]
 fn programs_that_do_not_fit_into_the_memory_together_run_one_after_the_other() {
     let folder = tempfile::tempdir().unwrap();
-    let (program, busy) = (folder.path().join("witness"), folder.path().join("busy"));
-    let (busy, witness) = (busy.display(), age("circuit.wtns"));
+    let program = folder.path().join("witness");
+    let busy = folder.path().join("busy");
+    let busy = busy.display();
+    let witness = age("circuit.wtns");
     let commands = format!("mkdir {busy} || exit 65; sleep 0.3; rmdir {busy}");
     write_script(&program, &format!(r#"{commands}; cat {} > "$2""#, witness.display()));
     let digest = digest(&age("circuit.zkey"));

@@ -43,14 +43,16 @@ fn a_stored_key_without_a_list_takes_no_json_and_a_finding_names_the_remedy() {
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: workers' programs")]
 fn a_program_that_ignores_its_inputs_completes_no_other_task() {
     let folder = tempfile::tempdir().unwrap();
-    let (program, inputs) = (folder.path().join("witness"), folder.path().join("inputs.json"));
+    let program = folder.path().join("witness");
+    let inputs = folder.path().join("inputs.json");
     let witness = age("circuit.wtns");
     write_script(&program, &format!(r#"cat "$1" > /dev/null; cat {} > "$2""#, witness.display()));
     let entry = format!("digest={};witness={}", digest(&age("circuit.zkey")), program.display());
     let settings = [("ZKPNET_WORKER__PROGRAMS", &*entry)];
     let node = DevNode::start(&folder.path().join("data"), &settings);
     let client = &node.client;
-    let (large, graph) = (large_generator(folder.path()), folder.path().join("graph.bin"));
+    let large = large_generator(folder.path());
+    let graph = folder.path().join("graph.bin");
     fs::write(&graph, Graph::age_check(&age("circuit.sym")).file(1)).unwrap();
     for (name, options, changed) in [
         ("list", ["--inputs", MARKED_LIST], "years"),

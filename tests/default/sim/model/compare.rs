@@ -68,10 +68,12 @@ impl Model {
 
     fn compare_tenants(&self, ledger: &Ledger) -> Checked {
         let numbers = || (0..=self.tenants.len() as u64).map(TenantId);
-        let known: Vec<_> = ledger.all_tenants().into_iter().map(|it| (it.id, it.quota)).collect();
+        let known: Vec<_> =
+            ledger.all_tenants().into_iter().map(|tenant| (tenant.id, tenant.quota)).collect();
         let live = numbers().filter(|id| self.is_tenant(*id)).map(|id| (id, self.quota(id)));
         prop_assert_eq!(known, live.collect::<Vec<_>>());
-        let known: Vec<_> = ledger.deleted_tenants().map(|it| (it.id, it.is_cleared())).collect();
+        let known: Vec<_> =
+            ledger.deleted_tenants().map(|tenant| (tenant.id, tenant.is_cleared())).collect();
         let deleted = numbers().filter(|id| self.is_deleted(*id)).map(|id| (id, true));
         prop_assert_eq!(known, deleted.collect::<Vec<_>>());
         // Tasks may belong to tenants that do not exist yet.

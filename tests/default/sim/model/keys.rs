@@ -18,10 +18,10 @@ impl Model {
     /// Tasks that are being proved with the old key are proved again, as if their workers had
     /// returned the leases.
     pub(super) fn replace_key(&mut self, replaced: Digest, circuit: &Circuit) -> Decision {
-        let Some(place) = self.circuits.iter().position(|known| known.id == circuit.id) else {
+        let Some(position) = self.circuits.iter().position(|known| known.id == circuit.id) else {
             return Err(Rejection::CircuitUnknown);
         };
-        let known = &self.circuits[place];
+        let known = &self.circuits[position];
         if known == circuit {
             return Ok(Reply::Done);
         }
@@ -33,7 +33,7 @@ impl Model {
         {
             return Err(Rejection::CircuitConflict);
         }
-        self.former_keys.push(std::mem::replace(&mut self.circuits[place], circuit.clone()));
+        self.former_keys.push(std::mem::replace(&mut self.circuits[position], circuit.clone()));
         let now = self.now;
         let is_leased = |task: &&mut ModelTask| !task.is_forgotten && task.state == State::Leased;
         for task in

@@ -52,7 +52,7 @@ impl Model {
     }
 
     fn take(&mut self, new: &NewTask) -> Decision {
-        self.check_room(new.tenant, new.sealed_input.len() as u64)?;
+        self.check_capacity(new.tenant, new.sealed_input.len() as u64)?;
         self.counters.tasks_submitted += 1;
         self.tasks.push(ModelTask {
             id: new.id,

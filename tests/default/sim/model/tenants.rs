@@ -5,7 +5,7 @@ use zkpnet_ledger::*;
 
 impl Model {
     pub(super) fn add_tenant(&mut self, name: &TenantName, quota: &Quota) -> Decision {
-        if name.as_str() == "default" || self.tenants.iter().flatten().any(|it| it == name) {
+        if name.as_str() == "default" || self.tenants.iter().flatten().any(|known| known == name) {
             return Err(Rejection::TenantExists);
         }
         self.tenants.push(Some(name.clone()));
@@ -36,7 +36,8 @@ impl Model {
         self.api_keys.retain(|key| key.tenant != tenant);
         self.sign_outs.retain(|(id, _)| self.api_keys.iter().any(|key| key.id == *id));
         self.counters.tasks_cancelled += open_tasks;
-        for task in self.tasks.iter_mut().filter(|it| it.tenant == tenant && !it.is_forgotten) {
+        for task in self.tasks.iter_mut().filter(|task| task.tenant == tenant && !task.is_forgotten)
+        {
             if task.is_open() {
                 task.state = State::Cancelled { at: self.now };
             }
@@ -140,8 +141,14 @@ impl Model {
 
     /// The limits for a submission: first those of the tenant, then those of the cluster. A tenant
     /// that uses less than its share of a limit is not refused because of the others.
-    pub(super) fn check_room(&self, tenant: TenantId, input_bytes: u64) -> Result<(), Rejection> {
-        let (quota, mine, policy) = (self.quota(tenant), self.usage(tenant), &self.policy);
+    pub(super) fn check_capacity(
+        &self,
+        tenant: TenantId,
+        input_bytes: u64,
+    ) -> Result<(), Rejection> {
+        let quota = self.quota(tenant);
+        let mine = self.usage(tenant);
+        let policy = &self.policy;
         let open = self.tasks.iter().filter(|task| !task.is_forgotten && task.is_open());
         let all_bytes: u64 = open.clone().map(|task| task.sealed.len() as u64).sum();
         let results = |task: &&ModelTask| !task.is_forgotten && task.is_result();
@@ -174,7 +181,8 @@ impl Model {
                 mine.input_bytes + input_bytes,
             ),
         ];
-        let (tasks_max, bytes_max) = (quota.open_tasks_max, quota.stored_bytes_max);
+        let tasks_max = quota.open_tasks_max;
+        let bytes_max = quota.stored_bytes_max;
         if let Some(limit) = tasks_max.filter(|limit| mine.open_tasks >= *limit) {
             return Err(Rejection::LimitReached { what: LimitedResource::TenantTasks, limit });
         }

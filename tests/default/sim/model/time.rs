@@ -78,7 +78,8 @@ impl Model {
     /// once, and otherwise results that were kept long enough. What was due first goes first.
     fn next_to_forget(&self) -> Option<usize> {
         let policy = &self.policy;
-        let (all, results) = (self.ended(|_| true), self.ended(ModelTask::is_result));
+        let all = self.ended(|_| true);
+        let results = self.ended(ModelTask::is_result);
         let abandoned = self.ended(|task| !task.is_result() && !task.is_unread());
         let unread = self.ended(ModelTask::is_unread);
         let by_age =

@@ -45,7 +45,8 @@ pub(super) fn press_ctrl_break(child: u32) {
         assert!(routine.is_some(), "there is neither a console nor CtrlRoutine");
         let routine = std::mem::transmute::<FARPROC, LPTHREAD_START_ROUTINE>(routine);
         let child = owned(OpenProcess(PROCESS_ALL_ACCESS, 0, child)).unwrap();
-        let (child, event) = (child.as_raw_handle(), without_provenance(CTRL_BREAK_EVENT as usize));
+        let child = child.as_raw_handle();
+        let event = without_provenance(CTRL_BREAK_EVENT as usize);
         owned(CreateRemoteThread(child, null(), 0, routine, event, 0, null_mut())).unwrap();
     }
 }

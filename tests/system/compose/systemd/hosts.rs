@@ -115,14 +115,16 @@ impl Deployment {
 
     /// Replaces the manual's addresses with those of the hosts. Panics if another one is left.
     pub(super) fn addressed(&self, text: &str) -> String {
-        let mut pieces = text.split("192.168.");
-        let mut addressed = pieces.next().unwrap().to_owned();
-        for piece in pieces {
-            let rest = piece.trim_start_matches("1.").trim_start_matches(char::is_numeric);
-            let example = &piece[..piece.len() - rest.len()];
-            let place = ["1.10", "1.11", "1.12", "1.13"].iter().position(|known| *known == example);
-            let place = place.unwrap_or_else(|| panic!("no host stands for 192.168.{example}"));
-            addressed += &format!("{}{rest}", self.hosts[place].address);
+        let mut chunks = text.split("192.168.");
+        let mut addressed = chunks.next().unwrap().to_owned();
+        for chunk in chunks {
+            let rest = chunk.trim_start_matches("1.").trim_start_matches(char::is_numeric);
+            let example = &chunk[..chunk.len() - rest.len()];
+            let position =
+                ["1.10", "1.11", "1.12", "1.13"].iter().position(|known| *known == example);
+            let position =
+                position.unwrap_or_else(|| panic!("no host stands for 192.168.{example}"));
+            addressed += &format!("{}{rest}", self.hosts[position].address);
         }
         addressed
     }

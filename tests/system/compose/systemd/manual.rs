@@ -12,7 +12,8 @@ pub(super) fn first_proof() -> String {
 /// The commands that a script runs. A loop's body counts once for each round, and each side of `&&`
 /// counts, also within the argument of ssh.
 fn commands(script: &str) -> Vec<&str> {
-    let (mut commands, mut rounds) = (Vec::new(), 1);
+    let mut commands = Vec::new();
+    let mut rounds = 1;
     for line in script.lines().map(str::trim).filter(|line| !line.is_empty()) {
         if let Some(head) = line.strip_prefix("for ") {
             assert!(rounds == 1 && !head.contains(['$', '{', '*']), "cannot count: {line}");

@@ -133,10 +133,14 @@ fn repeating_changes_nothing(deployment: &Deployment) {
         (deployment.operator.run(&files("cluster")), deployment.hosts.each_ref().map(of_host))
     };
     let before = state();
-    for (place, host) in before.1.iter().enumerate() {
+    for (position, host) in before.1.iter().enumerate() {
         assert!(host.contains("-key.pem") && !host.contains("ca-key.pem"), "{host}");
         for secret in ["/etc/zkp/token", "/etc/zkp/data.key"] {
-            assert_eq!(host.contains(secret), place < 3, "only coordinators need {secret}: {host}");
+            assert_eq!(
+                host.contains(secret),
+                position < 3,
+                "only coordinators need {secret}: {host}"
+            );
         }
     }
     let script = deployment.addressed(&manual::first_proof());
@@ -168,7 +172,8 @@ fn rebooted_hosts_prove_again(deployment: &Deployment) {
 
 /// Follows the steps of `docs/backup.md`.
 fn the_timers_backup_is_restored(deployment: &Deployment, kept: &str) {
-    let ([first, second, third, last], operator) = (&deployment.hosts, &deployment.operator);
+    let [first, second, third, last] = &deployment.hosts;
+    let operator = &deployment.operator;
     // The timer is stopped, so that its hour cannot come in between.
     first.run(
         "unit=$(systemctl show -P Unit zkpnet-backup.timer)

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Runs a real Kubernetes of one node, in namespaces of its own and with no route out.
-# Needs root, and what `ZKPNET_LONG=1 scripts/parts.sh` installs.
+# Needs root, and what `ZKPNET_LONG=1 scripts/install-tools.sh` installs.
 #
 #   tests/system/kubernetes/node/start.sh FOLDER [IMAGE…]
 #
@@ -18,10 +18,10 @@ shift
 
 fail() { echo "node: $*" >&2; exit 1; }
 [ "$(id -u)" = 0 ] || fail "needs root"
-eval "$("$here/../../../../scripts/parts.sh" --environment)"
+eval "$("$here/../../../../scripts/install-tools.sh" --environment)"
 for program in kube-{apiserver,controller-manager,scheduler,proxy} kubelet kubectl etcd coredns \
     containerd ctr runc catatonit /usr/lib/cni/bridge; do
-    command -v "$program" > /dev/null || fail "missing: $program; run ZKPNET_LONG=1 scripts/parts.sh"
+    command -v "$program" > /dev/null || fail "missing: $program; run ZKPNET_LONG=1 scripts/install-tools.sh"
 done
 case $folder/ in /run/* | /var/lib/* | /var/log/*) fail "the node's own /run, /var/lib and /var/log would hide $folder" ;; esac
 

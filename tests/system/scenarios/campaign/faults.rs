@@ -275,11 +275,11 @@ impl Fault {
                 SILENT.iter().filter(|kind| kind.name.contains(&only)).collect()
             }
         };
-        let mut place = rng.next_u64() % kinds.iter().map(|kind| kind.weight).sum::<u64>();
+        let mut host = rng.next_u64() % kinds.iter().map(|kind| kind.weight).sum::<u64>();
         let kind = kinds.into_iter().find(|kind| {
-            let is_it = place < kind.weight;
-            place = place.saturating_sub(kind.weight);
-            is_it
+            let is_wanted = host < kind.weight;
+            host = host.saturating_sub(kind.weight);
+            is_wanted
         });
         let kind = kind.unwrap();
         let lasts = kind.millis.start + rng.next_u64() % (kind.millis.end - kind.millis.start);

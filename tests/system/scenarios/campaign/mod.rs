@@ -87,15 +87,14 @@ impl Campaign {
             State::Broken { fault, since } if since.elapsed() >= fault.lasts => {
                 let repair = fault.mend(&mut self.cluster);
                 self.broken.retain(|host| !fault.hosts.contains(host));
-                let (name, mended) = (fault.name(), Instant::now());
+                let name = fault.name();
+                let mended = Instant::now();
                 sequence.now = State::Recovering { name, since: *since, mended, repair };
             }
             State::Recovering { name, since, mended, repair } => {
                 let is_repaired = repair.advance(&mut self.cluster);
-                let (after_it, after_all) = (
-                    self.cluster.book.acknowledged_after(*since),
-                    self.cluster.book.acknowledged_after(*mended),
-                );
+                let after_it = self.cluster.book.acknowledged_after(*since);
+                let after_all = self.cluster.book.acknowledged_after(*mended);
                 if let (Some(gap), Some(_), true) = (after_it, after_all, is_repaired) {
                     self.recoveries.entry(name).or_default().push(gap);
                     sequence.now = State::Whole;
@@ -129,7 +128,8 @@ impl Campaign {
         for (name, gaps) in &self.recoveries {
             let mut gaps = gaps.clone();
             gaps.sort_unstable();
-            let (median, longest) = (gaps[gaps.len() / 2], gaps[gaps.len() - 1]);
+            let median = gaps[gaps.len() / 2];
+            let longest = gaps[gaps.len() - 1];
             println!(
                 "{name:<36} {:>5}   median {:>5} ms   longest {:>5} ms",
                 gaps.len(),
@@ -206,7 +206,8 @@ fn run(has_extras: bool) {
         faults: 0,
     };
     let book = campaign.cluster.book.clone();
-    let (gateway, pause) = ([campaign.cluster.api("gateway")], Duration::from_millis(100));
+    let gateway = [campaign.cluster.api("gateway")];
+    let pause = Duration::from_millis(100);
     let by_gateway = Load::start(&book, &gateway, 2, pause, 4);
     let patient = Load::start_patient(&book, &gateway, pause, 4);
     // The coordinators' own answers must be as correct as those of the gateway.

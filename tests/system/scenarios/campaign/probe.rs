@@ -9,7 +9,7 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 const PAUSE: Duration = Duration::from_millis(200);
-const PATIENCE: Duration = Duration::from_secs(10);
+const WAIT_LIMIT: Duration = Duration::from_secs(10);
 
 /// How a probe asks for proofs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,19 +33,19 @@ impl Probe {
     pub(super) fn start(cluster: &Cluster, demand: Demand) -> Self {
         let proved = Arc::new(Mutex::new(Instant::now()));
         let is_stopped = Arc::<AtomicBool>::default();
-        let asker = Asker {
+        let requester = Requester {
             book: cluster.book.clone(),
-            client: cluster.client("gateway", PATIENCE),
+            client: cluster.client("gateway", WAIT_LIMIT),
             is_stopped: Arc::clone(&is_stopped),
         };
         let told = Arc::clone(&proved);
         let thread = std::thread::spawn(move || {
             loop {
                 let began = Instant::now();
-                if asker.ask(demand).is_some() {
+                if requester.ask(demand).is_some() {
                     *told.lock().unwrap() = began;
                 }
-                if asker.pause().is_none() {
+                if requester.pause().is_none() {
                     return;
                 }
             }
@@ -85,13 +85,13 @@ impl Drop for Probe {
     }
 }
 
-struct Asker {
+struct Requester {
     book: Book,
     client: Client,
     is_stopped: Arc<AtomicBool>,
 }
 
-impl Asker {
+impl Requester {
     /// `None` if the probe is stopped.
     fn pause(&self) -> Option<()> {
         let goes_on = || !self.is_stopped.load(Ordering::Relaxed);

@@ -35,7 +35,8 @@ struct Observer {
 
 impl Observer {
     fn new(probe: Probe) -> Self {
-        let (green, longest_green) = (Duration::ZERO, Duration::ZERO);
+        let green = Duration::ZERO;
+        let longest_green = Duration::ZERO;
         Self { proved: probe.proved(), probe, looked: Instant::now(), green, longest_green }
     }
 
@@ -60,7 +61,8 @@ impl Observer {
         fault: &Fault,
         is_long: bool,
     ) -> Option<(Duration, BTreeSet<String>)> {
-        let (struck, mut first) = (Instant::now(), None);
+        let struck = Instant::now();
+        let mut first = None;
         self.looked = struck;
         if let Some(code) = fault.finding(is_long) {
             let findings = self.until_reported(cluster, code);
@@ -143,7 +145,8 @@ fn stays_green_while_busy(cluster: &Cluster) {
     let span = Duration::from_secs(alone_seconds.unwrap_or(rounds(5, 600)));
     let demands = DEMANDS.into_iter().chain([Demand::SlowCalls]);
     let probes: Vec<Probe> = demands.map(|demand| Probe::start(cluster, demand)).collect();
-    let (load, began) = (start_load(cluster), Instant::now());
+    let load = start_load(cluster);
+    let began = Instant::now();
     hold_for(span, || {
         let mut findings = cluster.all_findings();
         findings.retain(|code| code != "overloaded" || alone_seconds.is_some());
@@ -164,7 +167,8 @@ fn no_stall_stays_green_and_no_repair_stays_red() {
     let mut cluster = start_cluster();
     stays_green_while_busy(&cluster);
     let mut all: BTreeMap<&str, Times> = BTreeMap::new();
-    let (began, mut longest_green) = (Instant::now(), Duration::ZERO);
+    let began = Instant::now();
+    let mut longest_green = Duration::ZERO;
     for number in first..first + count {
         let demand = DEMANDS[number as usize % DEMANDS.len()];
         // Its tasks wait in the queue, and would reveal a stall for the blocking calls.

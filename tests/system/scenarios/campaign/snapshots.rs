@@ -15,7 +15,8 @@ const PURGED_WITHIN: Duration = Duration::from_secs(1);
 
 /// Returns once the host is building a snapshot.
 pub(super) fn delay_building(cluster: &Cluster, host: &str) -> HungDisk {
-    let (machine, hung) = (cluster.machine(host), cluster.machine(host).hang_snapshots());
+    let machine = cluster.machine(host);
+    let hung = cluster.machine(host).hang_snapshots();
     poll_until("a snapshot to be built", || {
         cluster.submit_one("filler", Kind::Bulky);
         (machine.get(Setting::Delays) > 0).then_some(())
@@ -37,7 +38,8 @@ pub(super) fn delay_installing(cluster: &mut Cluster, host: &str) -> HungDisk {
         cluster.others(host).iter().all(covers).then_some(())
     });
     hold_for(PURGED_WITHIN, || {});
-    let (machine, hung) = (cluster.machine(host), cluster.machine(host).hang_snapshots());
+    let machine = cluster.machine(host);
+    let hung = cluster.machine(host).hang_snapshots();
     cluster.start_host(host);
     poll_until("the snapshot to arrive", || (machine.get(Setting::Delays) > 0).then_some(()));
     hung

@@ -31,8 +31,8 @@ impl Search<'_> {
         if !self.tried.insert((done, state.clone())) {
             return false;
         }
-        for (place, operation) in self.operations.iter().enumerate() {
-            let mark = 1_u128 << place;
+        for (position, operation) in self.operations.iter().enumerate() {
+            let mark = 1_u128 << position;
             // An operation that was sent after another's answer comes after that other one.
             if done & mark != 0 || operation.invoked > horizon {
                 continue;
@@ -49,7 +49,8 @@ impl Search<'_> {
     /// The earliest answer among the remaining operations. `None` when all answered operations are
     /// done.
     fn horizon(&self, done: u128) -> Option<Duration> {
-        let open = self.operations.iter().enumerate().filter(|(place, _)| done & (1 << place) == 0);
+        let open =
+            self.operations.iter().enumerate().filter(|(position, _)| done & (1 << position) == 0);
         open.filter_map(|(_, operation)| operation.returned).min()
     }
 }

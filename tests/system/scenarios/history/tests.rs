@@ -12,7 +12,8 @@ fn at(millis: u64) -> Duration {
 
 fn operation(call: Call, reply: Reply, invoked: u64, returned: u64) -> Operation {
     let returned = (reply != Reply::Unknown).then(|| at(returned));
-    let (object, client) = ("key".to_owned(), "client".to_owned());
+    let object = "key".to_owned();
+    let client = "client".to_owned();
     Operation { object, client, call, reply, invoked: at(invoked), returned }
 }
 
@@ -138,7 +139,9 @@ fn history_of_one_machine(seed: u64) -> Vec<Operation> {
     for effect in 1..=30_u64 {
         // Effects are 10 ms apart. A request is sent up to 60 ms before its effect, and answered up
         // to 60 ms after it.
-        let (moment, before, after) = (100 + effect * 10, rng.next_u64() % 60, rng.next_u64() % 60);
+        let moment = 100 + effect * 10;
+        let before = rng.next_u64() % 60;
+        let after = rng.next_u64() % 60;
         if phase == Some(Phase::Open) && rng.next_u64().is_multiple_of(8) {
             phase = Some(completed("p"));
         }
@@ -179,7 +182,8 @@ fn what_one_machine_answers_is_always_found_right() {
 #[test]
 #[ignore = "belongs to the system tier"]
 fn a_look_at_the_past_after_all_else_is_found_in_every_history_that_ended() {
-    let (seeds, mut judged) = (rounds(100, 500), 0);
+    let seeds = rounds(100, 500);
+    let mut judged = 0;
     for seed in 0..seeds {
         let mut history = history_of_one_machine(seed);
         let ended = history.iter().any(|operation| {

@@ -29,7 +29,8 @@ pub(crate) enum Harm {
 /// All files of a host's store, including incomplete and damaged ones.
 fn files(cluster: &Cluster, host: &str) -> Names {
     let data = cluster.data(host);
-    let entries = FOLDERS.iter().flat_map(|it| fs::read_dir(data.join(it)).into_iter().flatten());
+    let entries =
+        FOLDERS.iter().flat_map(|folder| fs::read_dir(data.join(folder)).into_iter().flatten());
     let paths = entries.flatten().map(|entry| entry.path()).filter(|path| path.is_file());
     paths.map(|path| path.strip_prefix(&data).unwrap().to_owned()).collect()
 }
@@ -77,7 +78,8 @@ pub(crate) fn harm(cluster: &Cluster, host: &str, names: &Names, harm: Harm) {
 
 fn flip_a_bit(path: &Path) -> std::io::Result<()> {
     let file = File::options().read(true).write(true).open(path)?;
-    let (middle, mut byte) = (file.metadata()?.len() / 2, [0]);
+    let middle = file.metadata()?.len() / 2;
+    let mut byte = [0];
     read_at(&file, &mut byte, middle)?;
     write_at(&file, &[byte[0] ^ 1], middle)
 }
@@ -86,7 +88,8 @@ fn flip_a_bit(path: &Path) -> std::io::Result<()> {
 pub(crate) fn lacking(cluster: &Cluster, host: &str, names: &Names) -> Names {
     let read = |host: &str, name: &Path| fs::read(cluster.data(host).join(name)).ok();
     let lacks = |name: &&PathBuf| {
-        let copies: Vec<_> = cluster.others(host).iter().filter_map(|it| read(it, name)).collect();
+        let copies: Vec<_> =
+            cluster.others(host).iter().filter_map(|other| read(other, name)).collect();
         !copies.is_empty() && read(host, name).is_none_or(|own| !copies.contains(&own))
     };
     names.iter().filter(lacks).cloned().collect()
@@ -109,25 +112,27 @@ fn of_circuits(cluster: &Cluster) -> BTreeSet<String> {
 
 fn of_some_circuits(cluster: &Cluster, is_meant: fn(&Value) -> bool) -> BTreeSet<String> {
     let circuits = poll_until("the list of circuits", || {
-        let answer = cluster.client(&cluster.leader(), LIMIT).get("/api/v1/circuits").ok()?;
-        answer.body["circuits"].as_array().cloned()
+        let response = cluster.client(&cluster.leader(), LIMIT).get("/api/v1/circuits").ok()?;
+        response.body["circuits"].as_array().cloned()
     });
     let digests = circuits
         .iter()
-        .filter(|it| is_meant(it))
-        .flat_map(|it| [&it["constraint_digest"], &it["proving_key"]]);
+        .filter(|circuit| is_meant(circuit))
+        .flat_map(|circuit| [&circuit["constraint_digest"], &circuit["proving_key"]]);
     digests.filter_map(|digest| Some(digest.as_str()?.to_owned())).collect()
 }
 
 /// Waits until the running processes have no files except those of circuits. No task may be open.
 pub(crate) fn until_no_input_is_left(cluster: &Cluster) {
-    let (mut of_circuits, mut left) = (of_circuits(cluster), Vec::new());
+    let mut of_circuits = of_circuits(cluster);
+    let mut left = Vec::new();
     // The list of circuits does not name generators.
     of_circuits.extend([CALLED, SLOW].map(|circuit| digest_of(&circuit.generator())));
     let hosts = [cluster.running_coordinators(), cluster.running_workers()].concat();
     let is_tidy = poll_maybe(LIMIT, || {
         let paths = |host: &String| {
-            let (data, names) = (cluster.data(host), files(cluster, host).into_iter());
+            let data = cluster.data(host);
+            let names = files(cluster, host).into_iter();
             let names = names.filter(|name| name.parent() != Some(Path::new("keys")));
             // A key that a leader has made and not registered stays for a day.
             let names = names.filter(|name| !is_merkle_key(&data.join(name)));
@@ -145,8 +150,9 @@ pub(crate) fn until_no_input_is_left(cluster: &Cluster) {
 pub(super) fn until_circuits_are_everywhere(cluster: &Cluster) {
     if let Some(server) = &cluster.bucket {
         // A built-in circuit is listed before its first task stores its files.
-        let is_users =
-            |it: &Value| it["circuit"].as_str().unwrap().contains(':') && it["has_key"] == true;
+        let is_users = |circuit: &Value| {
+            circuit["circuit"].as_str().unwrap().contains(':') && circuit["has_key"] == true
+        };
         bucket::until_it_has_only(cluster, server, &of_some_circuits(cluster, is_users));
     }
     let of_circuits = of_circuits(cluster);
@@ -156,7 +162,7 @@ pub(super) fn until_circuits_are_everywhere(cluster: &Cluster) {
         poll_until(&format!("{host} to have, and to report that it has, {names:?}"), || {
             let count = |state| format!("zkpnet_files{{state=\"{state}\"}}");
             let counts = ["missing", "damaged", "lost"].map(count);
-            let reports_none = counts.iter().all(|it| checks::metric(cluster, &host, it) == 0);
+            let reports_none = counts.iter().all(|name| checks::metric(cluster, &host, name) == 0);
             (reports_none && lacking(cluster, &host, &names).is_empty()).then_some(())
         });
     }
@@ -174,7 +180,8 @@ pub(crate) fn queue_inputs(cluster: &Cluster, count: usize) -> Names {
     let mut inputs = Names::new();
     for host in cluster.running_coordinators() {
         let is_input = |name: &PathBuf| {
-            let bytes = fs::metadata(cluster.data(&host).join(name)).map_or(0, |it| it.len());
+            let bytes =
+                fs::metadata(cluster.data(&host).join(name)).map_or(0, |metadata| metadata.len());
             bytes > 64 << 10
                 && name.extension().is_none()
                 && !of_circuits.contains(digest(name))

@@ -21,8 +21,8 @@ pub(super) fn variables(server: &S3Server) -> Vec<(&'static str, String)> {
 /// Waits until the bucket has these files and no others.
 pub(super) fn until_it_has_only(cluster: &Cluster, server: &S3Server, files: &BTreeSet<String>) {
     let id = poll_until("the cluster's id", || {
-        let answer = cluster.client(&cluster.leader(), LIMIT).get("/api/v1/cluster").ok()?;
-        Some(answer.body["cluster_id"].as_str()?.to_owned())
+        let response = cluster.client(&cluster.leader(), LIMIT).get("/api/v1/cluster").ok()?;
+        Some(response.body["cluster_id"].as_str()?.to_owned())
     });
     let mut found = BTreeSet::new();
     let is_tidy = poll_maybe(LIMIT, || {

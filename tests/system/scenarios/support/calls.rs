@@ -29,7 +29,8 @@ impl Cluster {
     /// Sets up the processes before they start. A program makes the proofs of [`SLOW`]. It sleeps
     /// for a second, so that workers can be overloaded while the machine is not.
     pub(crate) fn prepare_for_calls(&mut self, workers: &[&str]) {
-        let (r1cs, program) = (self.folder().join("slow.r1cs"), self.folder().join("slow-prover"));
+        let r1cs = self.folder().join("slow.r1cs");
+        let program = self.folder().join("slow-prover");
         std::fs::write(&r1cs, SLOW.r1cs()).unwrap();
         let zkpnet = zkpnet().get_program().display().to_string();
         let commands = format!("sleep 1\nexec '{zkpnet}' groth16 prove --allow-test-key \"$@\"");
@@ -51,9 +52,9 @@ impl Cluster {
             poll_until("the circuit", || circuit.try_add_with_generator(&client));
             let request = json!({"name": "caller", "role": "prove", "circuit": circuit.name});
             let key = poll_until("an API key", || {
-                let answer = client.post("/api/v1/keys", &[], &request).ok()?;
-                assert!(answer.status == 201 || answer.status == 503, "{answer:?}");
-                Some(answer.body["key"].as_str()?.to_owned())
+                let response = client.post("/api/v1/keys", &[], &request).ok()?;
+                assert!(response.status == 201 || response.status == 503, "{response:?}");
+                Some(response.body["key"].as_str()?.to_owned())
             });
             self.book.calls.keys.lock().unwrap().insert(circuit.name, key);
         }
@@ -89,8 +90,10 @@ impl Calls {
     ) -> usize {
         let made = self.made.lock().unwrap().clone();
         let signal = |number| format!("0x{:064x}", circuits::signal(number));
-        let mut unproved: BTreeMap<_, _> = made.iter().map(|it| (signal(*it.0), it)).collect();
-        let (client, mut statements) = (cluster.client("gateway", LIMIT), Statements::default());
+        let mut unproved: BTreeMap<_, _> =
+            made.iter().map(|call| (signal(*call.0), call)).collect();
+        let client = cluster.client("gateway", LIMIT);
+        let mut statements = Statements::default();
         for id in tasks.iter().map(|task| task["task_id"].as_str().unwrap()) {
             let task = poll_until("the task of a call to end", || {
                 let (_, task) = client.look(id, "?wait=1s");

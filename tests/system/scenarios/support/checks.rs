@@ -87,10 +87,10 @@ impl Outcome {
             .map(|operation| operation.object)
             .collect();
         let mut statements = Statements::default();
-        for (place, (key, submission)) in cluster.book.submissions().into_iter().enumerate() {
+        for (position, (key, submission)) in cluster.book.submissions().into_iter().enumerate() {
             self.acknowledged += 1;
             let task = submission.task.expect("settled");
-            let client = cluster.client(&hosts[place % hosts.len()], LIMIT);
+            let client = cluster.client(&hosts[position % hosts.len()], LIMIT);
             let ended = poll_maybe(QUEUE_LIMIT, || {
                 let invoked = Instant::now();
                 let (reply, body) = client.look(&task, "?wait=20s");
@@ -137,8 +137,9 @@ impl Outcome {
                 self.wrong.push(format!("{key} and {other} were given one task"));
             }
         }
-        let (client, mut listed, mut cursor) =
-            (cluster.client(host, LIMIT), Vec::new(), String::new());
+        let client = cluster.client(host, LIMIT);
+        let mut listed = Vec::new();
+        let mut cursor = String::new();
         loop {
             let page = client.get(&format!("/api/v1/tasks?limit=500{cursor}")).unwrap();
             let tasks = page.body["tasks"].as_array().unwrap_or_else(|| panic!("{page:?}"));

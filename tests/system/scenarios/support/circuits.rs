@@ -11,7 +11,7 @@ use zkpnet_circom::{Curve, Matrix, R1cs, Term, Witness};
 use zkpnet_test_support::graphs::{Graph, MUL};
 
 /// Files are uploaded in pieces of this size.
-const PIECE_BYTES: usize = 16 << 10;
+const CHUNK_BYTES: usize = 16 << 10;
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Circuit<'a> {
@@ -119,13 +119,13 @@ pub(super) fn digest_of(file: &[u8]) -> String {
 /// Continues an upload where the leader says. Returns the file's digest once a majority has it.
 fn upload(client: &Client, file: &[u8]) -> Option<String> {
     let digest = digest_of(file);
-    let mut answer = client.get(&format!("/api/v1/uploads/{digest}")).ok()?;
+    let mut response = client.get(&format!("/api/v1/uploads/{digest}")).ok()?;
     loop {
         // The last piece is sent even if the leader has the file, so that a majority gets it.
-        let first = (answer.body["received"].as_u64()? as usize).min(file.len() - 1);
-        let piece = &file[first..file.len().min(first + PIECE_BYTES)];
-        answer = client.upload(&digest, (first, file.len()), piece).ok()?;
-        if answer.status == 201 {
+        let first = (response.body["received"].as_u64()? as usize).min(file.len() - 1);
+        let chunk = &file[first..file.len().min(first + CHUNK_BYTES)];
+        response = client.upload(&digest, (first, file.len()), chunk).ok()?;
+        if response.status == 201 {
             return Some(digest);
         }
     }

@@ -46,11 +46,11 @@ impl Client {
         &self,
         digest: &str,
         (first, total): (usize, usize),
-        piece: &[u8],
+        chunk: &[u8],
     ) -> Result<Response, NoResponse> {
-        let range = format!("bytes {first}-{}/{total}", first + piece.len() - 1);
+        let range = format!("bytes {first}-{}/{total}", first + chunk.len() - 1);
         let path = format!("/api/v1/uploads/{digest}");
-        self.0.send("PUT", &path, &[("content-range", &range)], piece).map_err(NoResponse::from)
+        self.0.send("PUT", &path, &[("content-range", &range)], chunk).map_err(NoResponse::from)
     }
 
     /// Submits the task of this number, which no other submission has, under this key.
@@ -59,13 +59,13 @@ impl Client {
         // The service caches no results, so only the key connects a repetition with the first
         // submission.
         let headers = [("Idempotency-Key", key), ("content-type", request.content_type)];
-        let answer = match self.0.send("POST", &request.path, &headers, &request.body) {
-            Ok(answer) => answer,
+        let response = match self.0.send("POST", &request.path, &headers, &request.body) {
+            Ok(response) => response,
             Err(error) => return NoResponse::from(error).into(),
         };
-        match answer.status {
-            200 | 202 => Reply::Taken(text(&answer.body["task_id"])),
-            _ => not_done(&answer),
+        match response.status {
+            200 | 202 => Reply::Taken(text(&response.body["task_id"])),
+            _ => not_done(&response),
         }
     }
 
@@ -74,68 +74,68 @@ impl Client {
         let item = |(key, number): &(String, u64)| statements::batch_item(key, *number);
         let body = json!({"tasks": Vec::from_iter(batch.iter().map(item))});
         match self.post("/api/v1/tasks/batch", &[], &body) {
-            Ok(answer) if answer.status == 202 => {
-                let ids = &answer.body["task_ids"];
-                (0..batch.len()).map(|place| Reply::Taken(text(&ids[place]))).collect()
+            Ok(response) if response.status == 202 => {
+                let ids = &response.body["task_ids"];
+                (0..batch.len()).map(|position| Reply::Taken(text(&ids[position]))).collect()
             }
-            Ok(answer) => vec![not_done(&answer); batch.len()],
+            Ok(response) => vec![not_done(&response); batch.len()],
             Err(none) => vec![none.into(); batch.len()],
         }
     }
 
     /// Makes a blocking call. Returns its proof, if it gets one.
     pub(super) fn call(&self, path: &str, inputs: &Value) -> Option<Value> {
-        let answer = self.post(path, &[], inputs).ok()?;
-        if answer.status != 200 {
-            not_done(&answer);
+        let response = self.post(path, &[], inputs).ok()?;
+        if response.status != 200 {
+            not_done(&response);
         }
-        (answer.status == 200).then_some(answer.body)
+        (response.status == 200).then_some(response.body)
     }
 
     /// Asks for a task's status. `query` is appended to the path.
     pub(crate) fn look(&self, task: &str, query: &str) -> (Reply, Value) {
-        let answer = match self.get(&format!("/api/v1/tasks/{task}{query}")) {
-            Ok(answer) => answer,
+        let response = match self.get(&format!("/api/v1/tasks/{task}{query}")) {
+            Ok(response) => response,
             Err(none) => return (none.into(), Value::Null),
         };
-        let reply = match (answer.status, answer.body["status"].as_str()) {
+        let reply = match (response.status, response.body["status"].as_str()) {
             (200, Some("pending" | "assigned" | "in_progress")) => {
                 Reply::Seen(task.to_owned(), Phase::Open)
             }
             (200, Some("completed")) => {
-                Reply::Seen(task.to_owned(), Phase::Completed(Some(text(&answer.body["proof"]))))
+                Reply::Seen(task.to_owned(), Phase::Completed(Some(text(&response.body["proof"]))))
             }
             (200, Some("failed")) => Reply::Seen(task.to_owned(), Phase::Failed),
             (200, Some("cancelled")) => Reply::Seen(task.to_owned(), Phase::Cancelled),
-            (404, _) if answer.body["code"] == "unknown_task" => Reply::NotThere,
-            _ => not_done(&answer),
+            (404, _) if response.body["code"] == "unknown_task" => Reply::NotThere,
+            _ => not_done(&response),
         };
-        (reply, answer.body)
+        (reply, response.body)
     }
 
     pub(crate) fn cancel(&self, task: &str) -> Reply {
-        let answer = match self.post(&format!("/api/v1/tasks/{task}/cancel"), &[], &json!({})) {
-            Ok(answer) => answer,
+        let response = match self.post(&format!("/api/v1/tasks/{task}/cancel"), &[], &json!({})) {
+            Ok(response) => response,
             Err(none) => return none.into(),
         };
-        match (answer.status, answer.body["code"].as_str()) {
+        match (response.status, response.body["code"].as_str()) {
             (200 | 202, _) => Reply::Withdrawn,
             (409, Some("task_finished")) => Reply::TooLate,
             (404, Some("unknown_task")) => Reply::NotThere,
-            _ => not_done(&answer),
+            _ => not_done(&response),
         }
     }
 }
 
 /// Interprets an answer that is not a success. It must be one that `docs/api.md` tells clients to
 /// retry. The history then shows whether a refused request has really done nothing.
-fn not_done(answer: &Response) -> Reply {
-    match (answer.status, answer.body["code"].as_str()) {
+fn not_done(response: &Response) -> Reply {
+    match (response.status, response.body["code"].as_str()) {
         (503, Some("outcome_unknown" | "still_checking")) => Reply::Unknown,
-        (429 | 503, Some(_)) if answer.header("retry-after").is_some() => Reply::Refused,
+        (429 | 503, Some(_)) if response.header("retry-after").is_some() => Reply::Refused,
         // A node was frozen while the body arrived.
         (408, Some("request_timeout")) => Reply::Refused,
-        _ => panic!("an error that clients do not retry: {} {}", answer.status, answer.text),
+        _ => panic!("an error that clients do not retry: {} {}", response.status, response.text),
     }
 }
 

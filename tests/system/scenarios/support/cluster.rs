@@ -148,8 +148,8 @@ impl Cluster {
         let names = |role: &str, count: usize| {
             (1..=count).map(|n| format!("{role}-{n}")).collect::<Vec<_>>()
         };
-        let (coordinators, workers) =
-            (names("coordinator", plan.coordinators), names("worker", plan.workers));
+        let coordinators = names("coordinator", plan.coordinators);
+        let workers = names("worker", plan.workers);
         // The simulated faults need a real disk, but /tmp is in memory on some systems.
         let folder =
             if plan.has_machines { tempfile::tempdir_in("/var/tmp") } else { tempfile::tempdir() };
@@ -275,7 +275,8 @@ impl Cluster {
     /// machine. Returns the name of that host.
     pub(crate) fn start_copy(&mut self, host: &str) -> String {
         let copy = format!("twin-of-{host}");
-        let (from, to) = (self.data(host), self.data(&copy));
+        let from = self.data(host);
+        let to = self.data(&copy);
         // Removes an earlier copy.
         let _ = std::fs::remove_dir_all(&to);
         // The original must not write during the copy.
@@ -413,7 +414,8 @@ impl Cluster {
             }
             self.process(worker).signal("STOP");
             // If two looks in a row agree, no report is in flight any more.
-            let (first, second) = (self.held_by(worker), self.held_by(worker));
+            let first = self.held_by(worker);
+            let second = self.held_by(worker);
             if let Some(task) = first.iter().find(|task| second.contains(task)) {
                 return Some(task.clone());
             }
@@ -503,9 +505,9 @@ impl Cluster {
 
     /// The member of this name in the leader's list.
     pub(crate) fn member(&self, name: &str) -> Option<Value> {
-        let answer =
+        let response =
             self.client(&self.leader(), Duration::from_secs(5)).get("/api/v1/cluster").ok()?;
-        answer.body["members"].as_array()?.iter().find(|member| member["name"] == name).cloned()
+        response.body["members"].as_array()?.iter().find(|member| member["name"] == name).cloned()
     }
 
     /// Processes that have ended by themselves.

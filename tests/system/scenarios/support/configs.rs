@@ -56,7 +56,9 @@ impl Configs<'_> {
     }
 
     fn coordinator(&self, host: &str, members: &str) -> PathBuf {
-        let (data, key, lease) = (self.data(host), self.folder.join("data.key"), self.lease);
+        let data = self.data(host);
+        let key = self.folder.join("data.key");
+        let lease = self.lease;
         fs::create_dir_all(&data).unwrap();
         let text = format!(
             "coordinator:

@@ -48,7 +48,8 @@ impl Lab {
     /// Adds a host. All hosts can resolve its name.
     pub(crate) fn add_host(&mut self, name: &str) {
         self.hosts.push(name.to_owned());
-        let (space, switch) = (self.namespace(name), self.switch());
+        let space = self.namespace(name);
+        let switch = self.switch();
         let port = format!("p{}", self.hosts.len());
         run("ip", &["netns", "add", &space]);
         run(
@@ -90,12 +91,12 @@ impl Lab {
     }
 
     pub(crate) fn address(&self, host: &str) -> String {
-        let place = self
+        let machine = self
             .hosts
             .iter()
             .position(|known| known == host)
             .unwrap_or_else(|| panic!("no host {host}"));
-        format!("10.231.{}.{}", self.number, place + 11)
+        format!("10.231.{}.{}", self.number, machine + 11)
     }
 
     /// A command that runs on the host. It is killed when the test's thread that started it ends.
@@ -145,8 +146,8 @@ impl Lab {
 
     /// Namespaces and names of the two devices at the ends of a host's link.
     fn ends_of_link(&self, host: &str) -> [[String; 2]; 2] {
-        let place = self.hosts.iter().position(|known| known == host).unwrap();
-        [[self.namespace(host), "eth0".to_owned()], [self.switch(), format!("p{}", place + 1)]]
+        let machine = self.hosts.iter().position(|known| known == host).unwrap();
+        [[self.namespace(host), "eth0".to_owned()], [self.switch(), format!("p{}", machine + 1)]]
     }
 
     /// Drops this share of the packets to a host.
@@ -199,8 +200,9 @@ impl Lab {
     }
 
     fn build_switch(&self) {
-        let (switch, cable, subnet) =
-            (self.switch(), self.cable(), format!("10.231.{}.1/24", self.number));
+        let switch = self.switch();
+        let cable = self.cable();
+        let subnet = format!("10.231.{}.1/24", self.number);
         run("ip", &["netns", "add", &switch]);
         run("ip", &["-n", &switch, "link", "add", "bridge", "type", "bridge"]);
         run("ip", &["-n", &switch, "link", "set", "bridge", "up"]);

@@ -13,7 +13,7 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 /// How long a client waits for an answer. A request without one may still take effect.
-const PATIENCE: Duration = Duration::from_secs(3);
+const WAIT_LIMIT: Duration = Duration::from_secs(3);
 
 /// Pause between two attempts at one submission.
 const AGAIN: Duration = Duration::from_millis(20);
@@ -202,7 +202,7 @@ impl Load {
         pause: Duration,
         proved: u64,
     ) -> Self {
-        Self::start_mixed(book, addresses, (clients, clients), pause, proved, PATIENCE)
+        Self::start_mixed(book, addresses, (clients, clients), pause, proved, WAIT_LIMIT)
     }
 
     /// One client that waits for the errors that come only after a gateway's last retry.
@@ -224,7 +224,7 @@ impl Load {
         pause: Duration,
         proved: u64,
     ) -> Self {
-        Self::start_mixed(book, addresses, (clients, 1), pause, proved, PATIENCE)
+        Self::start_mixed(book, addresses, (clients, 1), pause, proved, WAIT_LIMIT)
     }
 
     fn start_mixed(
@@ -233,14 +233,14 @@ impl Load {
         (clients, with_large_inputs): (usize, usize),
         pause: Duration,
         proved: u64,
-        patience: Duration,
+        wait_limit: Duration,
     ) -> Self {
         let stop = Arc::new(AtomicBool::new(false));
         let clients = (1..=clients).map(|number| {
             let mut worker = Worker {
                 name: format!("client-{number}"),
                 book: book.clone(),
-                servers: addresses.iter().map(|address| Client::new(address, patience)).collect(),
+                servers: addresses.iter().map(|address| Client::new(address, wait_limit)).collect(),
                 server: number,
                 has_large_inputs: number <= with_large_inputs,
                 stop: Arc::clone(&stop),

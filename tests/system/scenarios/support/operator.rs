@@ -7,7 +7,7 @@ use std::process::Command;
 use std::time::Duration;
 use zkpnet_test_support::{succeeded, without_settings, zkpnet};
 
-const PATIENCE: Duration = Duration::from_secs(5);
+const WAIT_LIMIT: Duration = Duration::from_secs(5);
 
 impl Cluster {
     /// `zkpnet cluster …` on a host, where the names of all hosts resolve.
@@ -26,21 +26,24 @@ impl Cluster {
 
     /// Asks the leader once to remove a member. Succeeds if it is no member any more.
     pub(crate) fn try_remove(&self, host: &str) -> Option<()> {
-        let client = self.client(&self.leader_now(&self.others(host))?, PATIENCE);
-        let answer = client.post("/api/v1/cluster/remove", &[], &json!({"member": host})).ok()?;
+        let client = self.client(&self.leader_now(&self.others(host))?, WAIT_LIMIT);
+        let response = client.post("/api/v1/cluster/remove", &[], &json!({"member": host})).ok()?;
         // 409 says that another change is running, or that too few members are in reach.
-        assert!(matches!(answer.status, 200 | 404 | 409 | 503), "{answer:?}");
-        matches!(answer.status, 200 | 404).then_some(())
+        assert!(matches!(response.status, 200 | 404 | 409 | 503), "{response:?}");
+        matches!(response.status, 200 | 404).then_some(())
     }
 
     /// Whether the leader says now that the host votes and answers.
     pub(crate) fn is_voter(&self, host: &str) -> bool {
         let leader = self.leader_now(&self.coordinators);
-        let answer = leader.and_then(|it| self.client(&it, PATIENCE).get("/api/v1/cluster").ok());
-        answer.as_ref().and_then(|it| it.body["members"].as_array()).is_some_and(|members| {
-            let mut voters = members.iter().filter(|member| member["kind"] == "voter");
-            voters.any(|member| member["name"] == host && member["reachable"] == true)
-        })
+        let reply = leader
+            .and_then(|address| self.client(&address, WAIT_LIMIT).get("/api/v1/cluster").ok());
+        reply.as_ref().and_then(|response| response.body["members"].as_array()).is_some_and(
+            |members| {
+                let mut voters = members.iter().filter(|member| member["kind"] == "voter");
+                voters.any(|member| member["name"] == host && member["reachable"] == true)
+            },
+        )
     }
 
     /// Makes a voter the leader.

@@ -45,9 +45,11 @@ const SETTINGS: u64 = 10;
 
 /// Compiles the library into the cluster's folder.
 pub(crate) fn build(folder: &Path) {
-    let (source, library) = (folder.join("shim.c"), folder.join("shim.so"));
+    let source = folder.join("shim.c");
+    let library = folder.join("shim.so");
     fs::write(&source, include_str!("shim.c")).unwrap();
-    let (source, library) = (source.display().to_string(), library.display().to_string());
+    let source = source.display().to_string();
+    let library = library.display().to_string();
     run("gcc", &["-shared", "-fPIC", "-O2", "-Wall", "-o", &library, &source, "-ldl"]);
 }
 
@@ -176,8 +178,8 @@ impl Machine {
         if map.len() < HEAD {
             return 0;
         }
-        let (length_now, length_then) =
-            (about.len(), u64::from_ne_bytes(map[..8].try_into().unwrap()));
+        let length_now = about.len();
+        let length_then = u64::from_ne_bytes(map[..8].try_into().unwrap());
         let old = File::open(name.with_extension("old")).unwrap();
         let file = File::options().write(true).open(path).unwrap();
         // Some disks have written nothing yet, others about half of it.

@@ -58,7 +58,7 @@ impl Kind {
         Self::RARE
             .iter()
             .position(|kind| *kind == self)
-            .map_or(0, |place| (place as u64 + 1) * RANGE)
+            .map_or(0, |position| (position as u64 + 1) * RANGE)
     }
 
     /// The period is a prime, so that a load which keeps every nth task keeps all kinds.

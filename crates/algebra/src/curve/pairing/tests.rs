@@ -21,9 +21,10 @@ fn pairs(len: usize) -> (Vec<(G1Affine, G2Affine)>, Scalar) {
     let mut rng = ChaCha20Rng::seed_from_u64(len as u64);
     let mut total = Scalar::ZERO;
     let mut pairs = Vec::new();
-    for place in 0..len {
-        let (mut left, mut right) = (Scalar::random(&mut rng), Scalar::random(&mut rng));
-        match place % 14 {
+    for index in 0..len {
+        let mut left = Scalar::random(&mut rng);
+        let mut right = Scalar::random(&mut rng);
+        match index % 14 {
             6 => left = Scalar::ZERO,
             13 => right = Scalar::ZERO,
             _ => {}
@@ -56,7 +57,8 @@ fn the_pairing_is_the_curve_librarys() {
     // `blstrs` does not expose coordinates of its target group, so the test compares which products
     // are one.
     use pairing::Engine;
-    let (a, b) = (Scalar::from(35), Scalar::from(77));
+    let a = Scalar::from(35);
+    let b = Scalar::from(77);
     let theirs = |left: u64, right: u64| {
         blstrs::Bls12::pairing(&g1(&Scalar::from(left)), &g2(&Scalar::from(right)))
     };
@@ -99,7 +101,7 @@ fn sums_of_short_multiples_are_right_at_every_length_and_with_equal_and_opposite
     let mut rng = ChaCha20Rng::seed_from_u64(4);
     for len in [0, 1, 2, 3, 31, 32, 33, 64, 200] {
         let numbers: Vec<u128> = (0..len)
-            .map(|place| match place % 5 {
+            .map(|index| match index % 5 {
                 0 => u128::MAX,
                 1 => 1,
                 _ => u128::from(rng.next_u64()) << 64 | u128::from(rng.next_u64()),
@@ -108,11 +110,11 @@ fn sums_of_short_multiples_are_right_at_every_length_and_with_equal_and_opposite
         // Some points are equal, some opposite and some the identity, with equal factors among
         // them.
         let points: Vec<G1Affine> = (0..len)
-            .map(|place| {
-                g1(&if place % 3 == 0 {
+            .map(|index| {
+                g1(&if index % 3 == 0 {
                     -Scalar::from(5)
                 } else {
-                    Scalar::from(place as u64 % 4 * 5)
+                    Scalar::from(index as u64 % 4 * 5)
                 })
             })
             .collect();

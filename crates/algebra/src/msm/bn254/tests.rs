@@ -52,7 +52,8 @@ fn edge_scalar() -> impl Strategy<Value = Fr> {
 
 fn points<P: CurveGroup<ScalarField = Fr>>(count: usize, seed: u64) -> Vec<P::Affine> {
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
-    let (mut point, step) = (P::sample(&mut rng), P::sample(&mut rng));
+    let mut point = P::sample(&mut rng);
+    let step = P::sample(&mut rng);
     let next = |i: usize| {
         point = if i.is_multiple_of(7) { point.double() } else { point + step };
         point.into_affine()

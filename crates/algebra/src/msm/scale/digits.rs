@@ -72,11 +72,12 @@ impl Base {
         let mut base = Self { bits, multiples, remainders: [zero; 64] };
         let mut multiple = 0;
         while multiple < multiples {
-            let ([mut a, mut b], mut turns) = (MULTIPLES[multiple], 0);
+            let [mut a, mut b] = MULTIPLES[multiple];
+            let mut turns = 0;
             while turns < 2 * ROTATIONS {
                 let digit =
                     Digit::new(1 + ROTATIONS * multiple + turns % ROTATIONS, turns % 2 == 1);
-                base.remainders[base.place([a as i128, b as i128])] =
+                base.remainders[base.index([a as i128, b as i128])] =
                     Remainder { digit, value: [a, b] };
                 // Times −λ, where λ² = −1 − λ.
                 (a, b, turns) = (b, b - a, turns + 1);
@@ -87,7 +88,7 @@ impl Base {
     }
 
     #[inline]
-    const fn place(&self, [a, b]: Eisenstein) -> usize {
+    const fn index(&self, [a, b]: Eisenstein) -> usize {
         let mask = (1 << self.bits) - 1;
         (a as usize & mask) << 3 | b as usize & mask
     }
@@ -97,7 +98,7 @@ impl Base {
     pub(super) fn digits(&self, mut number: Eisenstein) -> impl Iterator<Item = Digit> {
         std::iter::from_fn(move || {
             (number != [0, 0]).then(|| {
-                let Remainder { digit, value } = self.remainders[self.place(number)];
+                let Remainder { digit, value } = self.remainders[self.index(number)];
                 number = [0, 1].map(|i| (number[i] - i128::from(value[i])) >> self.bits);
                 digit
             })
@@ -106,13 +107,13 @@ impl Base {
 
     /// The digit of a unit. Other numbers give `None`.
     pub(super) fn unit(&self, number: Eisenstein) -> Option<Digit> {
-        let Remainder { digit, value } = self.remainders[self.place(number)];
+        let Remainder { digit, value } = self.remainders[self.index(number)];
         ((1..=ROTATIONS).contains(&digit.row()) && value.map(i128::from) == number).then_some(digit)
     }
 
     /// The unit that must be added to the multiple before this one.
     pub(super) fn step_to(&self, multiple: usize) -> Digit {
         let step = [0, 1].map(|i| i128::from(MULTIPLES[multiple][i] - MULTIPLES[multiple - 1][i]));
-        self.remainders[self.place(step)].digit
+        self.remainders[self.index(step)].digit
     }
 }

@@ -31,7 +31,7 @@ macro_rules! with_adder {
             fn with_adder<W: ForAdder<Self>>(instructions: Instructions, work: W) -> W::Output {
                 let mut work = Some(work);
                 let mut take = || work.take().unwrap();
-                with_kernel!($field, instructions, |it, _| take().make(Vectorised::<_, $degree>(it)))
+                with_kernel!($field, instructions, |simd, _| take().make(Vectorised::<_, $degree>(simd)))
                     .unwrap_or_else(|| take().make(Portable))
             }
         }
@@ -137,7 +137,8 @@ fn assert_is_arkworks<F: Reference, C: WithAdder<Field = F::Ours>>() {
         let repeats = [1, 1, 2, 6][case as usize % 4];
         let operands =
             (0..points.len() as u32).map(|i| Operand::new(i / repeats, rng.next_u32() % 2 == 1));
-        let (operands, count) = (Vec::from_iter(operands), pairs.len() as u32);
+        let operands = Vec::from_iter(operands);
+        let count = pairs.len() as u32;
         let starts = operands.len() as u32 - 6;
         let run = |out| Run { out, start: rng.next_u32() % starts, len: 6 - 5 * out / count };
         let runs: Vec<_> = (0..count).map(run).collect();

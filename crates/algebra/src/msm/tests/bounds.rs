@@ -12,7 +12,8 @@ use crate::simd::bounds::{Fma254, Fma381, Ifma254, Ifma381, WorstCase};
 /// runs before each batch.
 fn assert_sums_keep_the_bounds<C: Curve, A: Adder<C, Point: PartialEq>>(adder: A, before: fn()) {
     let packed = A::pack(&Affine::default());
-    let (sources, operand) = ([A::neg(&packed)], Operand::new(0, true));
+    let sources = [A::neg(&packed)];
+    let operand = Operand::new(0, true);
     let pairs = (0..A::BATCH as u32).map(|out| Pair { a: operand, b: operand, out });
     let pairs: Vec<_> = pairs.collect();
     for len in (8..=A::BATCH).step_by(8) {
@@ -28,8 +29,8 @@ fn assert_sums_keep_the_bounds<C: Curve, A: Adder<C, Point: PartialEq>>(adder: A
     for count in [8, 16, 24, A::BATCH as u32] {
         let run =
             |out| Run { out, start: 0, len: RUN_MAX as u32 - out * (RUN_MAX as u32 - 1) / count };
-        let (runs, mut sums) =
-            (Vec::from_iter((0..count).map(run)), vec![A::INFINITY; count as usize]);
+        let runs = Vec::from_iter((0..count).map(run));
+        let mut sums = vec![A::INFINITY; count as usize];
         before();
         adder.sum_runs(&mut A::scratch(), &sources, &[operand; RUN_MAX], &runs, &mut sums);
         assert!(sums.iter().all(|sum| *sum == packed), "the sum of a run is not reduced");
@@ -50,7 +51,7 @@ macro_rules! both_groups {
     };
 }
 
-both_groups!(avx2_has_room_on_bls12_381, bls12_381, Fma381);
-both_groups!(ifma_has_room_on_bls12_381, bls12_381, Ifma381);
-both_groups!(avx2_has_room_on_bn254, bn254, Fma254<Fq>);
-both_groups!(ifma_has_room_on_bn254, bn254, Ifma254<Fq>);
+both_groups!(avx2_has_capacity_on_bls12_381, bls12_381, Fma381);
+both_groups!(ifma_has_capacity_on_bls12_381, bls12_381, Ifma381);
+both_groups!(avx2_has_capacity_on_bn254, bn254, Fma254<Fq>);
+both_groups!(ifma_has_capacity_on_bn254, bn254, Ifma254<Fq>);

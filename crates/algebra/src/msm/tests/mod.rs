@@ -234,7 +234,7 @@ proptest! {
         seed in any::<u64>(),
     ) {
         let mut points = points::<G1>(scalars.len(), seed);
-        points.iter_mut().skip(3).step_by(11).for_each(|it| *it = CurveAffine::identity());
+        points.iter_mut().skip(3).step_by(11).for_each(|point| *point = CurveAffine::identity());
         for instructions in [Instructions::Best, Instructions::Avx2, Instructions::Portable] {
             let mut products: Vec<_> = points.iter().map(G1::coordinates).collect();
             G1::backend(instructions).scale(&mut products, &integers(&scalars));
@@ -258,7 +258,7 @@ proptest! {
         let mut expected: Vec<G1Projective> = points.iter().map(Into::into).collect();
         let mut terms = Vec::new();
         for (point, mut scalar, len, is_doubled) in runs {
-            for sum in (point..point + if is_doubled { len } else { len % 3 }).map(|it| it % 12) {
+            for sum in (point..point + if is_doubled { len } else { len % 3 }).map(|exponent| exponent % 12) {
                 terms.push(Term { point, sum, scalar: integers(&[scalar])[0] });
                 expected[sum as usize] += points[point as usize] * scalar;
                 scalar = -scalar.double();
@@ -298,8 +298,9 @@ fn many_bases_are_summed_a_few_windows_at_a_time() {
     points[5] = CurveAffine::identity();
     // Every length of a scalar, with and without a carry into the next window.
     let powers = std::iter::successors(Some(Scalar::ONE), |power| Some(power.double())).take(255);
-    let edges =
-        powers.flat_map(|it| [it, it - Scalar::ONE, -it, it - it * Scalar::TWO_INV.square()]);
+    let edges = powers.flat_map(|power| {
+        [power, power - Scalar::ONE, -power, power - power * Scalar::TWO_INV.square()]
+    });
     let all: Vec<Scalar> = edges.collect();
     let bases = Bases::<G1>::new(&points, Instructions::Best);
     for (lengths, threads) in [(255, 1), (255, 20), (70, 2), (3, 2)] {
@@ -384,8 +385,8 @@ fn equal_values_among_many_long_ones_are_merged_only_on_request_and_give_the_sam
 
 #[test]
 fn more_bases_never_take_less_memory_although_fewer_have_images() {
-    let sizes =
-        [1 << 16, (1 << 16) + 1, 1 << 18].map(|it| Bases::<G2>::sizes(it, Instructions::Best));
+    let sizes = [1 << 16, (1 << 16) + 1, 1 << 18]
+        .map(|count| Bases::<G2>::sizes(count, Instructions::Best));
     assert!(sizes.is_sorted_by_key(|(points, _)| *points));
     // Only sums that are both made in passes are comparable.
     assert!(sizes[2].1.covers(&sizes[1].1));

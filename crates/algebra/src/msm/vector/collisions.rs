@@ -62,15 +62,16 @@ impl<S: Simd, const K: usize> Work for Repair<'_, S, K> {
     #[inline(always)]
     fn run(self) {
         let Self { simd, steps, is_reversed, collided } = self;
-        let (one, mut product) = (S::Element::pack(&BaseField::ONE), S::ZERO);
-        for place in 0..steps.len() {
-            let i = if is_reversed { steps.len() - 1 - place } else { place };
+        let one = S::Element::pack(&BaseField::ONE);
+        let mut product = S::ZERO;
+        for index in 0..steps.len() {
+            let i = if is_reversed { steps.len() - 1 - index } else { index };
             let step = &mut steps[i];
             let norm = if K == 1 { &mut step.difference[0] } else { &mut step.norms[K - 1] };
             let mut elements = simd.scattered(&simd.weakly_reduced(norm));
             collided.0[i] |= replace_zeros(&mut elements, &one);
             *norm = simd.gather(elements.each_ref());
-            product = if place == 0 { *norm } else { simd.mul(&product, norm) };
+            product = if index == 0 { *norm } else { simd.mul(&product, norm) };
             step.norms[0] = product;
         }
     }

@@ -20,7 +20,9 @@ impl<S: Simd, const K: usize> Work for Images<'_, S, K> {
             for k in 0..K {
                 let x = simd.gather(std::array::from_fn(|i| &group[i.min(group.len() - 1)].x[k]));
                 let products = simd.scattered(&simd.weakly_reduced(&simd.mul(&x, &factor)));
-                for (point, x) in group.iter_mut().zip(products).filter(|it| !it.0.is_infinity()) {
+                for (point, x) in
+                    group.iter_mut().zip(products).filter(|pair| !pair.0.is_infinity())
+                {
                     point.x[k] = x;
                 }
             }

@@ -191,7 +191,7 @@ mod tests {
     fn assert_products_keep_the_bounds<C: Curve, A: Multiplier<C, Point: PartialEq>>(adder: A) {
         let packed = A::pack(&Affine::default());
         let len = 2 * LANES + 1;
-        let digit = |place: usize| match (place % len, place / len % 3) {
+        let digit = |index: usize| match (index % len, index / len % 3) {
             (1, 0) | (2, 1) => Digit::default(),
             _ => Digit::new(1, true),
         };

@@ -29,7 +29,7 @@ use crate::prefetch::prefetch_at;
 use crate::simd::coordinate::{Coordinate, set_div, set_product, set_square};
 use crate::simd::packed::Packed;
 use crate::simd::{Simd, Work};
-use crate::wiped::{make_room, wipe_room};
+use crate::wiped::{make_space, wipe_spare_capacity};
 
 /// Number of additions at a time.
 const LANES: usize = 8;
@@ -101,15 +101,15 @@ pub(crate) struct Steps<S: Simd, const K: usize>(Vec<Step<S::Lanes, K>>, Vec<[Op
 
 impl<S: Simd, const K: usize> Drop for Steps<S, K> {
     fn drop(&mut self) {
-        wipe_room(&mut self.0, Step::blank(S::ZERO));
-        wipe_room(&mut self.1, Default::default());
+        wipe_spare_capacity(&mut self.0, Step::blank(S::ZERO));
+        wipe_spare_capacity(&mut self.1, Default::default());
     }
 }
 
 /// Makes sure that there are so many steps. A small MSM does not pay for those of a full batch.
 fn make_steps<S: Simd, const K: usize>(steps: &mut Vec<Step<S::Lanes, K>>, count: usize) {
     if steps.len() < count {
-        make_room(steps, count.next_power_of_two(), Step::blank(S::ZERO));
+        make_space(steps, count.next_power_of_two(), Step::blank(S::ZERO));
         steps.resize(count, Step::blank(S::ZERO));
     }
 }
@@ -134,8 +134,9 @@ where
 
     #[inline]
     fn pack(point: &Affine<C::Field>) -> Self::Point {
-        let (mut packed, x, y) =
-            (PackedPoint::default(), point.x.components(), point.y.components());
+        let mut packed = PackedPoint::default();
+        let x = point.x.components();
+        let y = point.y.components();
         for k in 0..K {
             (packed.x[k], packed.y[k]) = (S::Element::pack(x[k]), S::Element::pack(y[k]));
         }
@@ -174,7 +175,8 @@ where
         sums: &mut [Self::Point],
     ) -> Sums {
         let Some(last) = pairs.last() else { return Sums::AllFinite };
-        let (simd, steps) = (self.0, &mut scratch.0);
+        let simd = self.0;
+        let steps = &mut scratch.0;
         let batch = Batch::<S, K, false> { simd, steps, sources, pairs, last, sums };
         add_collided::<C, Self>(&simd.with_instructions(batch), sources, pairs, sums)
     }
@@ -187,7 +189,8 @@ where
         runs: &[Run],
         sums: &mut [Self::Point],
     ) -> Sums {
-        let (simd, Steps(steps, members)) = (self.0, scratch);
+        let simd = self.0;
+        let Steps(steps, members) = scratch;
         runs::transpose(operands, runs, members);
         let collided = simd.with_instructions(Runs { simd, steps, sources, members, runs, sums });
         sum_one_by_one::<C, Self>(sources, operands, &mut collided.among(runs), sums)
@@ -201,7 +204,8 @@ where
         sums: &mut [Self::Point],
     ) -> Sums {
         let Some(last) = pairs.last() else { return Sums::AllFinite };
-        let (simd, steps) = (self.0, &mut scratch.0);
+        let simd = self.0;
+        let steps = &mut scratch.0;
         let batch = Batch::<S, K, true> { simd, steps, sources, pairs, last, sums };
         add_collided::<C, Self>(&simd.with_instructions(batch), sources, pairs, sums)
     }
@@ -215,7 +219,8 @@ fn add_collided<C: Curve, A: Adder<C>>(
     pairs: &[Pair],
     sums: &mut [A::Point],
 ) -> Sums {
-    let (pairs, fetch) = (collided.among(pairs), |it| A::unpack_operand(sources, it));
+    let pairs = collided.among(pairs);
+    let fetch = |operand| A::unpack_operand(sources, operand);
     let points = pairs.clone().map(|pair| (fetch(pair.a), fetch(pair.b), pair.out));
     portable::add_points(pairs.count(), points, |out, sum| sums[out as usize] = A::pack_any(&sum))
 }
@@ -250,7 +255,8 @@ impl<S: Simd, const K: usize, const DOUBLES: bool> Work for Batch<'_, S, K, DOUB
                 prefetch_at(sources, pair.b.index());
             }
             let (before, from_here) = steps.split_at_mut(i);
-            let (group, step) = (whole.get(i).unwrap_or(&padded), &mut from_here[0]);
+            let group = whole.get(i).unwrap_or(&padded);
+            let step = &mut from_here[0];
             begin::<S, K, DOUBLES>(simd, step, before.last(), sources, group);
         }
         let mut collided = Collided::NONE;
@@ -262,7 +268,8 @@ impl<S: Simd, const K: usize, const DOUBLES: bool> Work for Batch<'_, S, K, DOUB
             sweep.add::<DOUBLES>(steps, i);
             let group = whole.get(i).unwrap_or(&padded);
             for k in 0..K {
-                let (x, y) = (simd.scattered(&sweep.x[k]), simd.scattered(&sweep.reduced_y(k)));
+                let x = simd.scattered(&sweep.x[k]);
+                let y = simd.scattered(&sweep.reduced_y(k));
                 for (lane, pair) in group.iter().enumerate() {
                     let sum = &mut sums[pair.out as usize];
                     (sum.x[k], sum.y[k]) = (x[lane], y[lane]);
@@ -313,7 +320,8 @@ fn multiply_norms<S: Simd, const K: usize>(
     step: &mut Step<S::Lanes, K>,
     before: Option<&Step<S::Lanes, K>>,
 ) {
-    let (d, (product, rest)) = (&step.difference, step.norms.split_at_mut(1));
+    let d = &step.difference;
+    let (product, rest) = step.norms.split_at_mut(1);
     let norm = match rest.first_mut() {
         Some(norm) => {
             simd.set_mul_add(norm, [&d[0], &d[0], &d[K - 1], &d[K - 1]]);

@@ -11,7 +11,7 @@ use super::{Coordinate, LANES, PackedPoint, Step, make_steps, multiply_norms};
 use crate::msm::adder::{Operand, Run};
 use crate::prefetch::prefetch_at;
 use crate::simd::{Simd, Work};
-use crate::wiped::make_room;
+use crate::wiped::make_space;
 
 /// How many groups of lanes ahead a sweep prefetches points.
 const GROUPS_AHEAD: isize = 2;
@@ -36,18 +36,19 @@ impl<S: Simd, const K: usize> Work for Runs<'_, S, K> {
         let Self { simd, steps, sources, members, runs, sums } = self;
         let mut collided = Collided::NONE;
         let Some(longest) = runs.first() else { return collided };
-        let row = |i: usize, place: u32| {
-            i.wrapping_mul(longest.len as usize).wrapping_add(place as usize)
+        let row = |i: usize, index: u32| {
+            i.wrapping_mul(longest.len as usize).wrapping_add(index as usize)
         };
         let none = [Operand::default(); LANES];
-        let members_of = |i: usize, place: u32| members.get(row(i, place)).unwrap_or(&none);
+        let members_of = |i: usize, index: u32| members.get(row(i, index)).unwrap_or(&none);
         let mut groups = runs.len().div_ceil(LANES);
         make_steps::<S, K>(steps, groups);
         let mut sweep = Sweep::new(simd);
         // After its additions, this sweep has the sums of `summed` points.
         for summed in 1.. {
             let (mut i, stride) = if summed % 2 == 1 { (0, 1) } else { (groups - 1, -1) };
-            let (mut begun, mut latest) = (0, None);
+            let mut begun = 0;
+            let mut latest = None;
             while i < groups {
                 let group = &runs[LANES * i..runs.len().min(LANES * (i + 1))];
                 let ahead = i.wrapping_add_signed(stride * GROUPS_AHEAD);
@@ -93,7 +94,7 @@ impl<S: Simd, const K: usize> Work for Runs<'_, S, K> {
 pub(super) fn transpose(operands: &[Operand], runs: &[Run], members: &mut Vec<[Operand; LANES]>) {
     let longest = runs.first().map_or(1, |run| run.len as usize);
     let len = longest * runs.len().div_ceil(LANES);
-    make_room(members, len, Default::default());
+    make_space(members, len, Default::default());
     members.resize(len.max(members.len()), Default::default());
     for (i, (group, members)) in runs.chunks(LANES).zip(members.chunks_mut(longest)).enumerate() {
         for run in runs.iter().skip(LANES * (i + 2)).take(LANES) {
@@ -106,11 +107,11 @@ pub(super) fn transpose(operands: &[Operand], runs: &[Run], members: &mut Vec<[O
         });
         let (common, rest) = members[..own[0].len()].split_at_mut(own[LANES - 1].len());
         let heads = own.map(|own| &own[..common.len()]);
-        for (place, members) in common.iter_mut().enumerate() {
-            *members = std::array::from_fn(|lane| heads[lane][place]);
+        for (index, members) in common.iter_mut().enumerate() {
+            *members = std::array::from_fn(|lane| heads[lane][index]);
         }
-        for (place, members) in (common.len()..).zip(rest) {
-            *members = own.map(|own| own[place.min(own.len() - 1)]);
+        for (index, members) in (common.len()..).zip(rest) {
+            *members = own.map(|own| own[index.min(own.len() - 1)]);
         }
     }
 }
@@ -130,7 +131,8 @@ fn load<S: Simd, const K: usize>(
     sources: &[PackedPoint<S::Element, K>],
     operands: &[Operand; LANES],
 ) {
-    let (mut points, mut mask) = ([&sources[0]; LANES], 0);
+    let mut points = [&sources[0]; LANES];
+    let mut mask = 0;
     for (lane, operand) in operands.iter().enumerate() {
         points[lane] = &sources[operand.index()];
         mask |= u8::from(operand.is_negative()) << lane;
@@ -168,7 +170,8 @@ fn store<S: Simd, const K: usize>(
     sums: &mut [PackedPoint<S::Element, K>],
 ) {
     for k in 0..K {
-        let (x, y) = (simd.scattered(&sweep.x[k]), simd.scattered(&sweep.reduced_y(k)));
+        let x = simd.scattered(&sweep.x[k]);
+        let y = simd.scattered(&sweep.reduced_y(k));
         for (lane, run) in group.iter().enumerate().filter(|(_, run)| run.len == len) {
             let sum = &mut sums[run.out as usize];
             (sum.x[k], sum.y[k]) = (x[lane], y[lane]);

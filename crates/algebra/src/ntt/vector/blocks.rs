@@ -24,13 +24,13 @@ impl<S: Lazy, F: Scalar> Work for Fill<'_, '_, S, F> {
     fn run(self) {
         let Self { simd, leaves, first, values } = self;
         let apart = values.len() / SIZE_MIN;
-        for (place, reversed) in REVERSED.into_iter().enumerate() {
+        for (index, reversed) in REVERSED.into_iter().enumerate() {
             for (first, blocks) in (first + 8 * reversed * apart..).zip(&mut *leaves) {
                 let mut numbers = [[0; 4]; 8];
                 for (number, lane) in numbers.iter_mut().zip(REVERSED) {
                     *number = values[first + lane * apart].words();
                 }
-                blocks[place] = simd.lanes_of(numbers.each_ref());
+                blocks[index] = simd.lanes_of(numbers.each_ref());
             }
         }
     }
@@ -49,10 +49,10 @@ impl<S: Lazy, F: Scalar> Work for Empty<'_, S, F> {
     #[inline(always)]
     fn run(self) {
         let Self { simd, blocks, values } = self;
-        for (place, block) in blocks.iter().enumerate() {
+        for (index, block) in blocks.iter().enumerate() {
             let numbers = simd.numbers_of(&simd.weakly_reduced(block));
             for (lane, words) in numbers.into_iter().enumerate() {
-                values[LEAF * lane + place] = F::from_prime(F::Prime::from_words(words));
+                values[LEAF * lane + index] = F::from_prime(F::Prime::from_words(words));
             }
         }
     }
@@ -74,7 +74,8 @@ impl<S: Lazy> Work for TimesDegree<'_, S> {
     #[inline(always)]
     fn run(self) {
         let Self { simd, blocks, first, eight } = self;
-        let (mut degrees, eight) = (simd.gather(first.each_ref()), simd.splat(eight));
+        let mut degrees = simd.gather(first.each_ref());
+        let eight = simd.splat(eight);
         for block in blocks {
             let coefficients = *block;
             simd.set_lazy_product(block, &coefficients, &degrees);
@@ -138,7 +139,8 @@ impl<S: Lazy> Work for Scaled<'_, S> {
         let Self { simd, c, product, scales, out } = self;
         let [scale_c, scale_product] = scales.each_ref().map(|scale| simd.splat(scale));
         for (out, (c, product)) in out.chunks_mut(8).zip(c.iter().zip(product)) {
-            let (c, product) = (simd.carried(c), simd.carried(product));
+            let c = simd.carried(c);
+            let product = simd.carried(product);
             let sum = simd.mul_add(&c, &scale_c, &product, &scale_product);
             out.copy_from_slice(&simd.numbers_of(&sum)[..out.len()]);
         }
@@ -158,10 +160,10 @@ impl<S: Lazy> Work for Added<'_, S> {
     #[inline(always)]
     fn run(self) {
         let Self { simd, terms: [a, b], out } = self;
-        for (place, (a, b)) in a.iter().zip(b).enumerate() {
+        for (index, (a, b)) in a.iter().zip(b).enumerate() {
             let numbers = simd.numbers_of(&simd.weakly_reduced(&simd.lazy_add(a, b)));
             for (lane, number) in numbers.into_iter().enumerate() {
-                out[LEAF * lane + place] = number;
+                out[LEAF * lane + index] = number;
             }
         }
     }

@@ -92,13 +92,14 @@ impl<F: Scalar, S: Lazy<Element: Packed<Field = F::Prime>>> NttBackend<F> for Ve
         let leaves = values.par_chunks_mut(SIZE_MIN).zip(a.par_chunks(LEAF));
         let leaves = leaves.zip(c.par_chunks_mut(LEAF));
         leaves.with_min_len(TASK_LEN / LEAF).for_each(|((values, a), c)| {
-            let (simd, scales) = (self.simd, &self.tables.odd_scales);
+            let simd = self.simd;
+            let scales = &self.tables.odd_scales;
             simd.with_instructions(Reduce { simd, blocks: c });
             let mut transposed = [[0; 4]; SIZE_MIN];
             simd.with_instructions(Scaled { simd, c, product: a, scales, out: &mut transposed });
             // The blocks of a leaf are transposed, as in `blocks_of`.
-            for (place, value) in values.iter_mut().enumerate() {
-                *value = transposed[place % LEAF * LEAF + place / LEAF];
+            for (index, value) in values.iter_mut().enumerate() {
+                *value = transposed[index % LEAF * LEAF + index / LEAF];
             }
         });
         values
@@ -106,13 +107,15 @@ impl<F: Scalar, S: Lazy<Element: Packed<Field = F::Prime>>> NttBackend<F> for Ve
 
     fn product_derivative(&self, factors: [Wiped<F>; 2]) -> Wiped<Integer> {
         let [a, mut b] = factors.map(|values| self.blocks_of(&values));
-        let (mut first, scale) = (self.copy_of(&a), self.tables.from_product.unpack());
+        let mut first = self.copy_of(&a);
+        let scale = self.tables.from_product.unpack();
         self.differentiate(&mut first, scale);
         self.multiply(&mut first, &b);
         self.differentiate(&mut b, scale);
         self.multiply(&mut b, &a);
         drop(a);
-        let (simd, mut values) = (self.simd, Wiped::large(vec![[0; 4]; 1 << self.log], [0; 4]));
+        let simd = self.simd;
+        let mut values = Wiped::large(vec![[0; 4]; 1 << self.log], [0; 4]);
         let leaves = values.par_chunks_mut(SIZE_MIN).zip(first.par_chunks(LEAF));
         let leaves = leaves.zip(b.par_chunks(LEAF)).with_min_len(TASK_LEN / LEAF);
         leaves.for_each(|((out, first), second)| {
@@ -172,7 +175,8 @@ impl<S: Lazy> Vectorised<S> {
 
     /// The values of transposed blocks, in bit-reversed order.
     fn values_of<F: Scalar>(&self, blocks: &[S::Lanes]) -> Wiped<F> {
-        let (simd, mut values) = (self.simd, Wiped::blanks(F::ZERO, 8 * blocks.len()));
+        let simd = self.simd;
+        let mut values = Wiped::blanks(F::ZERO, 8 * blocks.len());
         let leaves = values.par_chunks_mut(SIZE_MIN).zip(blocks.par_chunks(LEAF));
         leaves.with_min_len(TASK_LEN / LEAF).for_each(|(values, blocks)| {
             simd.with_instructions(Empty { simd, blocks, values });

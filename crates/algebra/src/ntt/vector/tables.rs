@@ -45,13 +45,14 @@ impl<S: Lazy> Tables<S> {
         // The exponent of a node is the sum of the exponents of its lower and its upper bits.
         let low_bits = log / 2;
         let from_bits = |bits: u32, base: F| {
-            let powers: Vec<F> = std::iter::successors(Some(F::ONE), |it| Some(it.times(base)))
-                .take(1 << bits)
-                .collect();
+            let powers: Vec<F> =
+                std::iter::successors(Some(F::ONE), |power| Some(power.times(base)))
+                    .take(1 << bits)
+                    .collect();
             (0..1 << bits).map(|node| powers[bit_reverse(node, bits)]).collect::<Vec<F>>()
         };
-        let (low, high) =
-            (from_bits(low_bits, F::psi(low_bits)), from_bits(log - low_bits, F::psi(log)));
+        let low = from_bits(low_bits, F::psi(low_bits));
+        let high = from_bits(log - low_bits, F::psi(log));
         let root = |node: usize| low[node % low.len()].times(high[node >> low_bits]);
         let nodes = (0..1usize << log).into_par_iter().with_min_len(1 << 10);
         Tables {
@@ -59,7 +60,7 @@ impl<S: Lazy> Tables<S> {
             minus_one: S::Element::pack(&prime(F::ZERO - F::ONE)),
             scales: [factor(scales.c, &from_c), factor(F::ZERO - scales.product, &from_product)],
             odd_scales: [F::ZERO - inverse, inverse.times(inverse)]
-                .map(|it| factor(it, &from_product)),
+                .map(|value| factor(value, &from_product)),
             from_product: factor(F::ONE, &from_product),
         }
     }

@@ -5,7 +5,7 @@ use crate::simd::bounds::{Fma254, Ifma254, Kernel, WorstCase};
 use crate::tests::cases::usual_or_long;
 
 /// The model asserts the bounds of each operation, and of each number that is stored.
-fn assert_has_room<F: Scalar, S: Kernel + Lazy<Element: Packed<Field = F::Prime>>>() {
+fn assert_has_capacity<F: Scalar, S: Kernel + Lazy<Element: Packed<Field = F::Prime>>>() {
     // Layers above the leaves. The way up repeats after four. On the way down, delayed reductions
     // have their longest run, and then one layer more.
     let mut layers = vec![0, 1, 2, 3, 4, 5, 6, 7];
@@ -13,7 +13,8 @@ fn assert_has_room<F: Scalar, S: Kernel + Lazy<Element: Packed<Field = F::Prime>
         layers.extend([NTT_LAYERS, NTT_LAYERS + 1]);
     }
     WorstCase::<S>::check(|simd| {
-        for size in usual_or_long(layers, (0..=14).collect()).iter().map(|it| SIZE_MIN << it) {
+        for size in usual_or_long(layers, (0..=14).collect()).iter().map(|shift| SIZE_MIN << shift)
+        {
             let domain = Vectorised::new::<F>(size, simd);
             let any = || Wiped::blanks(F::ZERO, size);
             domain.quotient(Evaluations { a: any(), b: any(), c: any() });
@@ -28,13 +29,13 @@ fn assert_has_room<F: Scalar, S: Kernel + Lazy<Element: Packed<Field = F::Prime>
 #[test]
 #[ignore = "is slow"]
 fn avx2_has_room_on_both_curves() {
-    assert_has_room::<ark_bn254::Fr, Fma254<_>>();
-    assert_has_room::<blstrs::Scalar, Fma254<_>>();
+    assert_has_capacity::<ark_bn254::Fr, Fma254<_>>();
+    assert_has_capacity::<blstrs::Scalar, Fma254<_>>();
 }
 
 #[test]
 #[ignore = "is slow"]
 fn ifma_has_room_on_both_curves() {
-    assert_has_room::<ark_bn254::Fr, Ifma254<_>>();
-    assert_has_room::<blstrs::Scalar, Ifma254<_>>();
+    assert_has_capacity::<ark_bn254::Fr, Ifma254<_>>();
+    assert_has_capacity::<blstrs::Scalar, Ifma254<_>>();
 }

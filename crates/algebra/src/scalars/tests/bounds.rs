@@ -32,7 +32,7 @@ mod poseidon {
 
     zkpnet_test_recompile::recompile!("../poseidon/src/vector.rs");
 
-    pub(crate) fn assert_has_room<S: ScalarSimd<Lanes: PartialEq>>(simd: S) {
+    pub(crate) fn assert_has_capacity<S: ScalarSimd<Lanes: PartialEq>>(simd: S) {
         let any = everywhere(simd, Scalar::ZERO);
         let constants = Constants::derive(|_| any);
         assert!(hash(simd, &constants, [any; WIDTH]) == any, "the hash is not reduced");
@@ -41,6 +41,6 @@ mod poseidon {
 
 #[test]
 fn avx2_and_ifma_have_room_for_poseidon() {
-    WorstCase::<Fma254<_>>::check(|simd| poseidon::assert_has_room(Operations(simd)));
-    WorstCase::<Ifma254<_>>::check(|simd| poseidon::assert_has_room(Operations(simd)));
+    WorstCase::<Fma254<_>>::check(|simd| poseidon::assert_has_capacity(Operations(simd)));
+    WorstCase::<Ifma254<_>>::check(|simd| poseidon::assert_has_capacity(Operations(simd)));
 }

@@ -11,9 +11,9 @@ use super::register::Register;
 macro_rules! asm {
     (@$machine:ident options(nostack)) => { $machine.run() };
     (@$machine:ident out($register:literal) _, $($rest:tt)*) => { asm!(@$machine $($rest)*) };
-    (@$machine:ident out($register:literal) $place:expr, $($rest:tt)*) => {{
+    (@$machine:ident out($register:literal) $index:expr, $($rest:tt)*) => {{
         asm!(@$machine $($rest)*);
-        $place = $machine.registers[$register].into();
+        $index = $machine.registers[$register].into();
     }};
     (@$machine:ident $name:ident = in(reg) $value:expr, $($rest:tt)*) => {
         asm!(@$machine $name = const $value, $($rest)*)

@@ -88,7 +88,9 @@ impl Bound {
     /// Shows that `weakly_reduced` keeps its promise. Some kernels need one case for each
     /// quotient, so the range is halved until the model is precise enough.
     pub(super) fn assert_is_reducible<S: Kernel>(&self) {
-        let found = Self::after::<S>(std::slice::from_ref(self), |s, it| s.weakly_reduced(&it[0]));
+        let found = Self::after::<S>(std::slice::from_ref(self), |s, operands| {
+            s.weakly_reduced(&operands[0])
+        });
         if !Self::reduced::<S>().contains(&found) {
             let [min, max] = [&self.number.min, &self.number.max].map(|end| end >> top::<S>());
             assert!(min < max, "{} is reduced to {}", self.text::<S>(), found.text::<S>());
@@ -121,7 +123,9 @@ impl Bound {
     }
 
     fn read<S: Kernel>(registers: &[Register]) -> Self {
-        let limb = |it: &Register| if S::IS_SIGNED { it.float().integer() } else { it.signed() };
+        let limb = |register: &Register| {
+            if S::IS_SIGNED { register.float().integer() } else { register.signed() }
+        };
         let limbs: Vec<_> = registers.iter().map(limb).collect();
         let lower = limbs[..S::LIMBS - 1].iter().map(|limb| limb.range()).collect();
         Bound { number: joined::<S>(&limbs).range(), limbs: lower }

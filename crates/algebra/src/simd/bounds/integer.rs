@@ -51,7 +51,8 @@ impl Range {
     }
 
     fn times(&self, factor: &BigInt) -> Self {
-        let (a, b) = (&self.min * factor, &self.max * factor);
+        let a = &self.min * factor;
+        let b = &self.max * factor;
         if a <= b { Range::new(a, b) } else { Range::new(b, a) }
     }
 

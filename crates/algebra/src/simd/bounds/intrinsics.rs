@@ -54,7 +54,8 @@ pub(super) fn _mm512_madd52hi_epu64(sum: Register, a: Register, b: Register) -> 
 }
 
 pub(super) fn _mm512_cmplt_epi64_mask(a: Register, b: Register) -> u8 {
-    let (a, b) = (a.signed().range(), b.signed().range());
+    let a = a.signed().range();
+    let b = b.signed().range();
     assert!(a.max < b.min || a.min >= b.max, "the model needs one case for each outcome");
     if a.max < b.min { u8::MAX } else { 0 }
 }

@@ -27,11 +27,11 @@ impl Known {
         inputs: &[&Known],
         compute: &dyn Fn(&[Bound]) -> Bound,
     ) -> Known {
-        let padded = std::array::from_fn(|i| inputs.get(i).map_or(Known(0), |it| **it));
+        let padded = std::array::from_fn(|i| inputs.get(i).map_or(Known(0), |input| **input));
         let operation = (padded, multiple, name);
         RESULTS.with_borrow_mut(|results| {
             *results.entry(operation).or_insert_with(|| {
-                let inputs: Vec<_> = inputs.iter().map(|it| it.bound::<S>()).collect();
+                let inputs: Vec<_> = inputs.iter().map(|input| input.bound::<S>()).collect();
                 println!("{name} {}", inputs.iter().map(Bound::text::<S>).collect::<String>());
                 Known::new(compute(&inputs))
             })
@@ -47,7 +47,7 @@ impl Known {
 
     fn new(bound: Bound) -> Self {
         BOUNDS.with_borrow_mut(|bounds| {
-            let index = bounds.iter().position(|it| *it == bound).unwrap_or_else(|| {
+            let index = bounds.iter().position(|known| *known == bound).unwrap_or_else(|| {
                 bounds.push(bound);
                 bounds.len() - 1
             });
@@ -59,7 +59,7 @@ impl Known {
         let zero = Range::new(0, 0);
         match usize::from(self.0) {
             0 => Bound { limbs: vec![zero.clone(); S::LIMBS - 1], number: zero },
-            place => BOUNDS.with_borrow(|bounds| bounds[place - 1].clone()),
+            index => BOUNDS.with_borrow(|bounds| bounds[index - 1].clone()),
         }
     }
 }

@@ -56,7 +56,7 @@ fn any_up_to(max: &BigInt) -> [Integer; LIMBS] {
 }
 
 /// No word overflows, and one subtraction of p reduces the result.
-fn assert_has_room<F: Prime254>() {
+fn assert_has_capacity<F: Prime254>() {
     let p = F::MODULUS.iter().rev().fold(BigInt::ZERO, |high, word| (high << 64) + word);
     let [a, b, c, d] = [&p; 4].map(any_up_to);
     let product = || Columns::zero().plus_product(&a, &b);
@@ -70,9 +70,9 @@ fn assert_has_room<F: Prime254>() {
 
 #[test]
 fn narrow_limbs_have_room_in_all_three_fields() {
-    assert_has_room::<ark_bn254::Fq>();
-    assert_has_room::<ark_bn254::Fr>();
-    assert_has_room::<ark_bls12_381::Fr>();
+    assert_has_capacity::<ark_bn254::Fq>();
+    assert_has_capacity::<ark_bn254::Fr>();
+    assert_has_capacity::<ark_bls12_381::Fr>();
 }
 
 #[test]

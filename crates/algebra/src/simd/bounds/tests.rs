@@ -23,15 +23,17 @@ fn exactly<S: Kernel>(number: &BigInt) -> Bound {
 
 /// For single numbers, the model is an emulator. So this also tests IFMA on any processor.
 fn assert_emulates<S: Kernel, F: ark_ff::PrimeField>() {
-    let formula = |s: S, it: &mut [S::Lanes]| {
-        let (negative, difference) = (s.negate_where::<2>(&it[1], 255), s.sub::<2>(&it[0], &it[1]));
-        let products = s.mul_add(&it[0], &negative, &it[1], &it[1]);
+    let formula = |s: S, operands: &mut [S::Lanes]| {
+        let negative = s.negate_where::<2>(&operands[1], 255);
+        let difference = s.sub::<2>(&operands[0], &operands[1]);
+        let products = s.mul_add(&operands[0], &negative, &operands[1], &operands[1]);
         let mut square = S::ZERO;
-        s.set_square(&mut square, &it[0]);
-        s.weakly_reduced(&s.sub_twice::<6>(&products, &square, &s.mul(&difference, &it[0])))
+        s.set_square(&mut square, &operands[0]);
+        s.weakly_reduced(&s.sub_twice::<6>(&products, &square, &s.mul(&difference, &operands[0])))
     };
     let worst = Bound::after(&[Bound::reduced::<S>(), Bound::reduced::<S>()], formula);
-    let (p, radix) = (modulus::<S>(), power(S::LIMB_BITS * S::LIMBS as u64));
+    let p = modulus::<S>();
+    let radix = power(S::LIMB_BITS * S::LIMBS as u64);
     let mut rng = cases::rng(1);
     for _ in 0..cases::count(8) {
         let [a, b] = [(); 2].map(|()| {
@@ -60,23 +62,23 @@ fn single_numbers_give_exact_results_within_the_worst_case() {
 
 fn square<S: Kernel>(factor: fn(S, &mut [S::Lanes]) -> S::Lanes) {
     let factor = Bound::after(&vec![Bound::reduced::<S>(); 2], factor);
-    Bound::after::<S>(&[factor], |s, it| s.mul(&it[0], &it[0]));
+    Bound::after::<S>(&[factor], |s, operands| s.mul(&operands[0], &operands[0]));
 }
 
 #[test]
 #[should_panic = "overflows"]
 fn a_factor_without_its_carries_is_noticed() {
-    square::<Ifma254<Fq>>(|s, it| s.lazy_add(&it[0], &it[1]));
+    square::<Ifma254<Fq>>(|s, operands| s.lazy_add(&operands[0], &operands[1]));
 }
 
 #[test]
 #[should_panic = "overflows"]
 fn a_factor_that_may_be_negative_is_noticed() {
-    square::<Ifma381>(|s, it| s.sub::<1>(&it[0], &it[1]));
+    square::<Ifma381>(|s, operands| s.sub::<1>(&operands[0], &operands[1]));
 }
 
 #[test]
 #[should_panic = "neither exact nor rounded at a fixed bit"]
 fn a_product_that_changes_the_exponent_is_noticed() {
-    square::<Fma254<Fq>>(|s, it| s.add(&s.add(&it[0], &it[1]), &it[1]));
+    square::<Fma254<Fq>>(|s, operands| s.add(&s.add(&operands[0], &operands[1]), &operands[1]));
 }

@@ -62,8 +62,11 @@ impl<S: Kernel> WorstCase<S> {
 
     #[inline(never)]
     fn any_of(lanes: [Known; 8]) -> Known {
-        let or =
-            |a, b| Known::result::<S>(("or", 0), &[&a, &b], &|it| it[0].clone().or(it[1].clone()));
+        let or = |a, b| {
+            Known::result::<S>(("or", 0), &[&a, &b], &|operands| {
+                operands[0].clone().or(operands[1].clone())
+            })
+        };
         lanes.into_iter().reduce(|a, b| if a == b { a } else { or(a, b) }).unwrap()
     }
 }
@@ -98,66 +101,77 @@ impl<S: Kernel> Simd for WorstCase<S> {
 
     #[inline(never)]
     fn scattered(self, a: &Known) -> [Stored<S>; 8] {
-        Known::result::<S>(("scattered", 0), &[a], &|it| {
-            it[0].widened_to::<S>(Bound::storable::<S>())
+        Known::result::<S>(("scattered", 0), &[a], &|operands| {
+            operands[0].widened_to::<S>(Bound::storable::<S>())
         });
         [Stored(*a, PhantomData); 8]
     }
 
     fn mul(self, a: &Known, b: &Known) -> Known {
-        Self::product("mul", &[a, b], |s, it| s.mul(&it[0], &it[1]))
+        Self::product("mul", &[a, b], |s, operands| s.mul(&operands[0], &operands[1]))
     }
 
     fn mul_add(self, a: &Known, b: &Known, c: &Known, d: &Known) -> Known {
-        Self::product("mul_add", &[a, b, c, d], |s, it| s.mul_add(&it[0], &it[1], &it[2], &it[3]))
+        Self::product("mul_add", &[a, b, c, d], |s, operands| {
+            s.mul_add(&operands[0], &operands[1], &operands[2], &operands[3])
+        })
     }
 
     fn set_square(self, out: &mut Known, a: &Known) {
-        *out = Self::product("square", &[a], |s, it| written::<S>(|out| s.set_square(out, &it[0])));
+        *out = Self::product("square", &[a], |s, operands| {
+            written::<S>(|out| s.set_square(out, &operands[0]))
+        });
     }
 
     fn set_loose_product(self, out: &mut Known, a: &Known, b: &Known) {
-        *out = Self::product("loose_product", &[a, b], |s, it| {
-            written::<S>(|out| s.set_loose_product(out, &it[0], &it[1]))
+        *out = Self::product("loose_product", &[a, b], |s, operands| {
+            written::<S>(|out| s.set_loose_product(out, &operands[0], &operands[1]))
         });
     }
 
     fn loose_sub<const K: u64>(self, a: &Known, b: &Known) -> Known {
-        Self::linear(("loose_sub", K), &[a, b], |s, it| s.loose_sub::<K>(&it[0], &it[1]))
+        Self::linear(("loose_sub", K), &[a, b], |s, operands| {
+            s.loose_sub::<K>(&operands[0], &operands[1])
+        })
     }
 
     #[inline(never)]
     fn loose_negate_where<const K: u64>(self, a: &Known, _: u8) -> Known {
         Known::result::<S>(("loose_negate_where", K), &[a], &|a| {
-            let kept = Bound::after::<S>(a, |s, it| s.loose_negate_where::<K>(&it[0], 0));
-            kept.or(Bound::after::<S>(a, |s, it| s.loose_negate_where::<K>(&it[0], u8::MAX)))
+            let kept =
+                Bound::after::<S>(a, |s, operands| s.loose_negate_where::<K>(&operands[0], 0));
+            kept.or(Bound::after::<S>(a, |s, operands| {
+                s.loose_negate_where::<K>(&operands[0], u8::MAX)
+            }))
         })
     }
 
     fn add(self, a: &Known, b: &Known) -> Known {
-        Self::linear(("add", 0), &[a, b], |s, it| s.add(&it[0], &it[1]))
+        Self::linear(("add", 0), &[a, b], |s, operands| s.add(&operands[0], &operands[1]))
     }
 
     fn sub<const K: u64>(self, a: &Known, b: &Known) -> Known {
-        Self::linear(("sub", K), &[a, b], |s, it| s.sub::<K>(&it[0], &it[1]))
+        Self::linear(("sub", K), &[a, b], |s, operands| s.sub::<K>(&operands[0], &operands[1]))
     }
 
     fn sub_twice<const K: u64>(self, a: &Known, b: &Known, c: &Known) -> Known {
-        Self::linear(("sub_twice", K), &[a, b, c], |s, it| s.sub_twice::<K>(&it[0], &it[1], &it[2]))
+        Self::linear(("sub_twice", K), &[a, b, c], |s, operands| {
+            s.sub_twice::<K>(&operands[0], &operands[1], &operands[2])
+        })
     }
 
     #[inline(never)]
     fn negate_where<const K: u64>(self, a: &Known, _: u8) -> Known {
         Known::result::<S>(("negate_where", K), &[a], &|a| {
-            let kept = Bound::after::<S>(a, |s, it| s.negate_where::<K>(&it[0], 0));
-            kept.or(Bound::after::<S>(a, |s, it| s.negate_where::<K>(&it[0], u8::MAX)))
+            let kept = Bound::after::<S>(a, |s, operands| s.negate_where::<K>(&operands[0], 0));
+            kept.or(Bound::after::<S>(a, |s, operands| s.negate_where::<K>(&operands[0], u8::MAX)))
         })
     }
 
     #[inline(never)]
     fn weakly_reduced(self, a: &Known) -> Known {
-        Known::result::<S>(("weakly_reduced", 0), &[a], &|it| {
-            it[0].assert_is_reducible::<S>();
+        Known::result::<S>(("weakly_reduced", 0), &[a], &|operands| {
+            operands[0].assert_is_reducible::<S>();
             Bound::reduced::<S>()
         })
     }
@@ -178,15 +192,15 @@ impl<S: Kernel + Lazy> Lazy for WorstCase<S> {
     }
 
     fn set_fixed_product(self, out: &mut Known, a: &Known, factor: &Known) {
-        *out = Self::lazy_product("fixed_product", &[a, factor], |s, it| {
-            MEMORY.set(S::registers(&mut it[1]).to_vec());
-            written::<S>(|out| s.set_fixed_product(out, &it[0], &s.fixed(&Packed::BLANK)))
+        *out = Self::lazy_product("fixed_product", &[a, factor], |s, operands| {
+            MEMORY.set(S::registers(&mut operands[1]).to_vec());
+            written::<S>(|out| s.set_fixed_product(out, &operands[0], &s.fixed(&Packed::BLANK)))
         });
     }
 
     fn set_lazy_product(self, out: &mut Known, a: &Known, factor: &Known) {
-        *out = Self::lazy_product("lazy_product", &[a, factor], |s, it| {
-            written::<S>(|out| s.set_lazy_product(out, &it[0], &it[1]))
+        *out = Self::lazy_product("lazy_product", &[a, factor], |s, operands| {
+            written::<S>(|out| s.set_lazy_product(out, &operands[0], &operands[1]))
         });
     }
 
@@ -196,33 +210,37 @@ impl<S: Kernel + Lazy> Lazy for WorstCase<S> {
 
     #[inline(never)]
     fn numbers_of(self, a: &Known) -> [[u64; 4]; 8] {
-        let stored: Run<S> = |s, it| {
-            s.numbers_of(&it[0]);
+        let stored: Run<S> = |s, operands| {
+            s.numbers_of(&operands[0]);
             written::<S>(|out| S::registers(out).copy_from_slice(&MEMORY.take()))
         };
         // Numbers with signs are reduced after they are stored, and the others before.
         let limit = if S::IS_SIGNED { Bound::storable::<S> } else { Bound::below_modulus::<S> };
-        Known::result::<S>(("numbers_of", 0), &[a], &|it| {
-            let cases = it[0].split(modulus::<S>()).map(|case| Bound::after(&[case], stored));
+        Known::result::<S>(("numbers_of", 0), &[a], &|operands| {
+            let cases = operands[0].split(modulus::<S>()).map(|case| Bound::after(&[case], stored));
             cases.reduce(Bound::or).unwrap().widened_to::<S>(limit())
         });
         [[0; 4]; 8]
     }
 
     fn lazy_mul(self, a: &Known, b: &Known) -> Known {
-        Self::lazy_product("lazy_mul", &[a, b], |s, it| s.lazy_mul(&it[0], &it[1]))
+        Self::lazy_product("lazy_mul", &[a, b], |s, operands| {
+            s.lazy_mul(&operands[0], &operands[1])
+        })
     }
 
     fn lazy_add(self, a: &Known, b: &Known) -> Known {
-        Self::linear(("lazy_add", 0), &[a, b], |s, it| s.lazy_add(&it[0], &it[1]))
+        Self::linear(("lazy_add", 0), &[a, b], |s, operands| s.lazy_add(&operands[0], &operands[1]))
     }
 
     fn lazy_sub<const K: u64>(self, a: &Known, b: &Known) -> Known {
-        Self::linear(("lazy_sub", K), &[a, b], |s, it| s.lazy_sub::<K>(&it[0], &it[1]))
+        Self::linear(("lazy_sub", K), &[a, b], |s, operands| {
+            s.lazy_sub::<K>(&operands[0], &operands[1])
+        })
     }
 
     fn carried(self, a: &Known) -> Known {
-        Self::linear(("carried", 0), &[a], |s, it| s.carried(&it[0]))
+        Self::linear(("carried", 0), &[a], |s, operands| s.carried(&operands[0]))
     }
 
     fn transpose(self, blocks: &mut [Known; 8]) {

@@ -188,7 +188,8 @@ const fn power_of_two<const L: usize>(mut exponent: i32, p: [u64; L]) -> [u64; L
         exponent -= 1;
     }
     while exponent < 0 {
-        let ((even, _), mut i) = (plus(power, (power[0] & 1) as i64, p), 0);
+        let (even, _) = plus(power, (power[0] & 1) as i64, p);
+        let mut i = 0;
         while i < L {
             let above = if i + 1 < L { even[i + 1] & 1 } else { 0 };
             power[i] = even[i] >> 1 | above << (limb_bits(L) - 1);
@@ -201,7 +202,8 @@ const fn power_of_two<const L: usize>(mut exponent: i32, p: [u64; L]) -> [u64; L
 
 /// `a + factor · b`, and its topmost limb with a sign. That limb may have more than B bits.
 const fn plus<const L: usize>(mut a: [u64; L], factor: i64, b: [u64; L]) -> ([u64; L], i64) {
-    let (mut sum, mut i) = (0i64, 0);
+    let mut sum = 0i64;
+    let mut i = 0;
     while i < L {
         sum = (sum >> limb_bits(L)) + a[i].cast_signed() + factor * b[i].cast_signed();
         a[i] = sum.cast_unsigned() & if i + 1 < L { (1 << limb_bits(L)) - 1 } else { u64::MAX };

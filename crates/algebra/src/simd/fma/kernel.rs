@@ -27,12 +27,13 @@ pub(super) fn sub<const L: usize>(a: &Lanes<L>, b: &Lanes<L>) -> Lanes<L> {
 pub(super) fn negate_where<const L: usize>(a: &Lanes<L>, mask: u8) -> Lanes<L> {
     /// The sign bits of four lanes, for each mask.
     const SIGNS: [[u64; 4]; 16] = {
-        let (mut signs, mut place) = ([[0; 4]; 16], 0);
-        while place < 16 * 4 {
-            if (place / 4) >> (place % 4) & 1 == 1 {
-                signs[place / 4][place % 4] = 1 << 63;
+        let mut signs = [[0; 4]; 16];
+        let mut index = 0;
+        while index < 16 * 4 {
+            if (index / 4) >> (index % 4) & 1 == 1 {
+                signs[index / 4][index % 4] = 1 << 63;
             }
-            place += 1;
+            index += 1;
         }
         signs
     };
@@ -47,7 +48,8 @@ pub(super) fn negate_where<const L: usize>(a: &Lanes<L>, mask: u8) -> Lanes<L> {
 #[cfg_attr(target_arch = "wasm32", target_feature(enable = "relaxed-simd"))]
 pub(super) fn weakly_reduced<const L: usize>(a: &Lanes<L>, constants: &Constants<L>) -> Lanes<L> {
     // Adding and subtracting this number rounds to an integer.
-    let (rounding, factor) = (constants.shift_low, constants.quotient_factor);
+    let rounding = constants.shift_low;
+    let factor = constants.quotient_factor;
     let quotients = [0, 1].map(|half| a[half][L - 1].mul_add(factor, rounding).sub(rounding));
     // The quotient is at most 4, and the lower limbs of our four moduli are below 0.55 · 2^50. So
     // nothing exceeds 2^53, up to which integers are exact. Another modulus may not have this room.
@@ -92,8 +94,8 @@ pub(super) fn rotated<const BY: i64, const L: usize>(a: &Lanes<L>) -> Lanes<L> {
 fn limb_by_limb<const L: usize>(limb: impl Fn(usize, usize) -> Quad) -> Lanes<L> {
     let mut lanes = [[Quad::splat(0.0); L]; 2];
     for (half, limbs) in lanes.iter_mut().enumerate() {
-        for (i, place) in limbs.iter_mut().enumerate() {
-            *place = limb(half, i);
+        for (i, index) in limbs.iter_mut().enumerate() {
+            *index = limb(half, i);
         }
     }
     lanes

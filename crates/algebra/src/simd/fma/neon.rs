@@ -75,8 +75,10 @@ impl Quad {
 
     #[inline(always)]
     pub(super) fn transposed([a, b, c, d]: [Self; 4]) -> [Self; 4] {
-        let (Quad([ab0, ab2]), Quad([ab1, ab3])) = (a.even_lanes(b), a.odd_lanes(b));
-        let (Quad([cd0, cd2]), Quad([cd1, cd3])) = (c.even_lanes(d), c.odd_lanes(d));
+        let Quad([ab0, ab2]) = a.even_lanes(b);
+        let Quad([ab1, ab3]) = a.odd_lanes(b);
+        let Quad([cd0, cd2]) = c.even_lanes(d);
+        let Quad([cd1, cd3]) = c.odd_lanes(d);
         [Quad([ab0, cd0]), Quad([ab1, cd1]), Quad([ab2, cd2]), Quad([ab3, cd3])]
     }
 }

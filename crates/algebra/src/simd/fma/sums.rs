@@ -91,7 +91,8 @@ impl<'a, V: Vector, const N: usize, const L: usize> Sums<'a, V, N, L> {
     /// Adds the only term of sum 0. Its lower half is the digit.
     #[inline(always)]
     pub(super) fn lowest(&mut self) {
-        let (a, b) = (V::load(self.factors[0], 0), V::load(self.factors[1 % N], 0));
+        let a = V::load(self.factors[0], 0);
+        let b = V::load(self.factors[1 % N], 0);
         let (high, low) = self.split(a, b, &self.constants.shift_high);
         self.begin(1);
         self.add_bits(1, high);

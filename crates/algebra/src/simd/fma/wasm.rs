@@ -46,7 +46,8 @@ impl Multiplier {
     ) {
         // Engines have too few registers for more than two lanes at a time.
         for pair in 0..4 {
-            let (half, side) = (pair / 2, pair % 2);
+            let half = pair / 2;
+            let side = pair % 2;
             // Engines load a vector faster than they build a constant one.
             let (formula, constants) = black_box((formula, constants));
             let mut own = [[[Quad::splat(0.0); L]]; N];
@@ -56,7 +57,7 @@ impl Multiplier {
                     limb.0[0] = unsafe { (*factor)[half][i].0[side] };
                 }
             }
-            let limbs = formula.limbs::<Pair>(own.each_ref().map(|it| &it[..]), constants);
+            let limbs = formula.limbs::<Pair>(own.each_ref().map(|limbs| &limbs[..]), constants);
             for (i, limb) in limbs.into_iter().enumerate() {
                 // SAFETY: the pointer is valid, and these lanes of the factors have been read.
                 unsafe { (*out)[half][i].0[side] = limb.0 };
@@ -106,8 +107,10 @@ impl Quad {
 
     #[inline(always)]
     pub(super) fn transposed([a, b, c, d]: [Self; 4]) -> [Self; 4] {
-        let (Quad([ab0, ab2]), Quad([ab1, ab3])) = (a.even_lanes(b), a.odd_lanes(b));
-        let (Quad([cd0, cd2]), Quad([cd1, cd3])) = (c.even_lanes(d), c.odd_lanes(d));
+        let Quad([ab0, ab2]) = a.even_lanes(b);
+        let Quad([ab1, ab3]) = a.odd_lanes(b);
+        let Quad([cd0, cd2]) = c.even_lanes(d);
+        let Quad([cd1, cd3]) = c.odd_lanes(d);
         [Quad([ab0, cd0]), Quad([ab1, cd1]), Quad([ab2, cd2]), Quad([ab3, cd3])]
     }
 }
@@ -159,9 +162,9 @@ impl Vector for Pair {
     /// Stable Rust has no assembly for this target. A store costs less than the spills it avoids.
     #[inline(always)]
     fn pinned(self) -> Self {
-        let mut place = MaybeUninit::<v128>::uninit();
+        let mut index = MaybeUninit::<v128>::uninit();
         // SAFETY: the place is a local variable of this type.
-        unsafe { place.as_mut_ptr().write_volatile(self.0) };
+        unsafe { index.as_mut_ptr().write_volatile(self.0) };
         self
     }
 }

@@ -147,7 +147,8 @@ impl Vector for Octet {
 
     #[inline(always)]
     fn load<const L: usize>(halves: &[Half<L>], limb: usize) -> Self {
-        let (Quad(low), Quad(high)) = (halves[0][limb], halves[1][limb]);
+        let Quad(low) = halves[0][limb];
+        let Quad(high) = halves[1][limb];
         // SAFETY: as above.
         Octet(unsafe { _mm512_insertf64x4::<1>(_mm512_castpd256_pd512(low), high) })
     }

@@ -101,8 +101,8 @@ impl PreparedKey {
             return sum + sum_of_multiples(of_inputs, &bytes);
         }
         let tables = self.tables(of_inputs);
-        for (place, (point, input)) in of_inputs.iter().zip(inputs).enumerate() {
-            sum += match tables.get(place) {
+        for (index, (point, input)) in of_inputs.iter().zip(inputs).enumerate() {
+            sum += match tables.get(index) {
                 Some(table) => table.multiply_one(input),
                 None => point * input,
             };

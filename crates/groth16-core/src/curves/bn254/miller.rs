@@ -49,8 +49,8 @@ pub(super) struct Lines(Wiped<Line>);
 impl Lines {
     /// `None` if a slope does not exist, which cannot happen within G2.
     pub(super) fn of_each(points: &[G2Affine]) -> Option<Vec<Self>> {
-        let room = |_| Self(Wiped::with_capacity(Line::default(), steps().count()));
-        let mut all: Vec<Self> = points.iter().map(room).collect();
+        let capacity = |_| Self(Wiped::with_capacity(Line::default(), steps().count()));
+        let mut all: Vec<Self> = points.iter().map(capacity).collect();
         let finite = points.iter().map(G2::coordinates).zip(&mut all);
         let finite = finite.filter(|(base, _)| !base.is_infinity());
         let mut walks: Vec<_> =
@@ -114,12 +114,12 @@ impl<'a> Pair<'a> {
 pub(super) fn miller_loop(pairs: &[(G1Projective, &Lines)]) -> Fq12 {
     let pairs: Vec<_> = pairs.iter().filter_map(Pair::new).collect();
     let mut value = tower::ONE;
-    for (place, step) in steps().enumerate() {
+    for (index, step) in steps().enumerate() {
         if step == Step::Double {
             value = tower::square(&value);
         }
         for Pair { ratio, reciprocal, lines } in &pairs {
-            let Line { slope, offset } = &lines[place];
+            let Line { slope, offset } = &lines[index];
             value = tower::times_line(&value, &scaled(slope, ratio), &scaled(offset, reciprocal));
         }
     }

@@ -107,20 +107,20 @@ fn to_the_u(base: &Fq12) -> Fq12 {
     const DIGITS: [i8; 63] = {
         let mut digits = [0; 63];
         let mut rest = Config::X[0] as i64;
-        let mut place = 0;
+        let mut index = 0;
         while rest != 0 {
             if rest & 1 == 1 {
-                digits[place] = ((rest + 8) % 16 - 8) as i8;
+                digits[index] = ((rest + 8) % 16 - 8) as i8;
             }
-            rest = (rest - digits[place] as i64) / 2;
-            place += 1;
+            rest = (rest - digits[index] as i64) / 2;
+            index += 1;
         }
         digits
     };
     let squared = cyclotomic_square(base);
     let mut odd_powers = [*base; 4];
-    for place in 1..odd_powers.len() {
-        odd_powers[place] = product(&odd_powers[place - 1], &squared);
+    for index in 1..odd_powers.len() {
+        odd_powers[index] = product(&odd_powers[index - 1], &squared);
     }
     let power = |digit: i8| {
         let power = &odd_powers[usize::from(digit.unsigned_abs() / 2)];

@@ -93,7 +93,7 @@ impl CodeCache {
             }
             None => draft?.publish(&folder.join(SECRET), Flush::Never)?,
         }
-        cache.make_room(0)?;
+        cache.make_space(0)?;
         Ok(cache)
     }
 
@@ -106,7 +106,7 @@ impl CodeCache {
         });
         let folder = base?.join("zkpnet");
         // Writing beyond `ulimit -f` would end the process.
-        let is_limited = system::file_bytes_max().is_some_and(|it| it < USER_BYTES_MAX);
+        let is_limited = system::file_bytes_max().is_some_and(|limit| limit < USER_BYTES_MAX);
         // `sudo` can keep a user's variables. A folder that root made would be closed to that user.
         if is_limited || system::is_root_in_foreign_folder(&folder) {
             return None;
@@ -161,17 +161,19 @@ impl CodeCache {
             return None;
         }
         // Without this, the entry is only deleted earlier.
-        let _ = system::open_for_upkeep(&path).and_then(|it| it.set_modified(SystemTime::now()));
+        let _ = system::open_for_maintenance(&path)
+            .and_then(|file| file.set_modified(SystemTime::now()));
         parse(code)
     }
 
     /// Nothing is synced, because a torn entry fails its check.
     fn write(&self, name: Name, code: &[u8]) -> io::Result<()> {
-        let (tag, bytes) = (self.tag(name, code), 32 + code.len() as u64);
+        let tag = self.tag(name, code);
+        let bytes = 32 + code.len() as u64;
         if bytes > self.bytes_max {
             return Ok(());
         }
-        self.make_room(bytes)?;
+        self.make_space(bytes)?;
         let path = self.path(name);
         Draft::write(&path, &[tag.as_bytes(), code])?.publish(&path, Flush::Never)
     }
@@ -186,11 +188,12 @@ impl CodeCache {
     }
 
     /// Deletes the oldest entries and drafts, until there is room for this many bytes.
-    fn make_room(&self, wanted: u64) -> io::Result<()> {
+    fn make_space(&self, wanted: u64) -> io::Result<()> {
         let is_own = |path: PathBuf| {
-            path.file_stem().is_some_and(|it| blake3::Hash::from_hex(it.as_encoded_bytes()).is_ok())
+            path.file_stem()
+                .is_some_and(|stem| blake3::Hash::from_hex(stem.as_encoded_bytes()).is_ok())
         };
-        let entries = fs::read_dir(&self.folder)?.flatten().filter(|it| is_own(it.path()));
+        let entries = fs::read_dir(&self.folder)?.flatten().filter(|entry| is_own(entry.path()));
         let mut files: Vec<_> = entries
             .filter_map(|entry| {
                 let facts = entry.metadata().ok()?;
@@ -218,8 +221,10 @@ impl std::fmt::Debug for CodeCache {
 
 /// `None` if the file is missing or damaged, or if others could know its content.
 fn own_secret(path: &Path, user: &str) -> Option<[u8; 32]> {
-    let (mut file, mut secret) = (regular_file(path)?, [0; 32]);
-    let (facts, access) = (file.metadata().ok()?, system::access(&file).ok()?);
+    let mut file = regular_file(path)?;
+    let mut secret = [0; 32];
+    let facts = file.metadata().ok()?;
+    let access = system::access(&file).ok()?;
     file.read_exact(&mut secret).ok()?;
     // A crash can leave zeros in a file that was not synced.
     let is_whole = facts.len() == 32 && secret != [0; 32];

@@ -50,7 +50,8 @@ pub(super) fn load(
         Engine::new(config().wasm_wide_arithmetic(is_wide))
             .map_err(|error| GeneratorError::System(brief(&error)))
     });
-    let (strict, engine) = (strict?, engine?);
+    let strict = strict?;
+    let engine = engine?;
     let entry =
         cache.map(|cache| (cache, Name::new(&engine, (&code.original, code.may_rewrite()))));
     // Only a module that has passed the checks below gets an entry.
@@ -93,7 +94,8 @@ fn compile_within(
     static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
     code.check()?;
     let caller = Arc::new(());
-    let (code, waiting) = (code.clone(), Arc::downgrade(&caller));
+    let code = code.clone();
+    let waiting = Arc::downgrade(&caller);
     let (send, receive) = mpsc::sync_channel(1);
     let compile = move || {
         let module = Module::validate(&strict, &code.original).and_then(|()| {

@@ -144,11 +144,11 @@ impl Instance for Running<'_> {
     fn call(&mut self, function: Export, [a, b, c]: [u32; 3]) -> Result<u32, Halt> {
         let store = &mut self.store;
         let result = match &self.functions[function as usize] {
-            Some(Function::Nullary(it)) => it.call(store, ()).map(|()| 0),
-            Some(Function::Getter(it)) => it.call(store, ()),
-            Some(Function::Unary(it)) => it.call(store, a).map(|()| 0),
-            Some(Function::Binary(it)) => it.call(store, (a, b)),
-            Some(Function::Ternary(it)) => it.call(store, (a, b, c)).map(|()| 0),
+            Some(Function::Nullary(typed)) => typed.call(store, ()).map(|()| 0),
+            Some(Function::Getter(typed)) => typed.call(store, ()),
+            Some(Function::Unary(typed)) => typed.call(store, a).map(|()| 0),
+            Some(Function::Binary(typed)) => typed.call(store, (a, b)),
+            Some(Function::Ternary(typed)) => typed.call(store, (a, b, c)).map(|()| 0),
             None => return Err(Halt::NoFunction(function.name())),
         };
         result.map_err(|error| halt(&error))

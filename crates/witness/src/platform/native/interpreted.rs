@@ -104,11 +104,11 @@ fn compilation_steps(script: &Script) -> u64 {
 
 impl Module for Interpreted {
     fn has_export(&self, name: &str) -> bool {
-        name == rewrite::MARK || self.script.export_names.iter().any(|it| it == name)
+        name == rewrite::MARK || self.script.export_names.iter().any(|export| export == name)
     }
 
     fn has_import(&self, import: Import) -> bool {
-        self.script.imports.iter().any(|it| it.name() == import.name())
+        self.script.imports.iter().any(|known| known.name() == import.name())
     }
 
     fn memory_bytes(&self) -> u64 {
@@ -141,12 +141,12 @@ impl Module for Interpreted {
             let mut store = Store::new(&self.engine, ());
             let memory =
                 MemoryType::new(pages as u32, None).and_then(|kind| Memory::new(&mut store, kind));
-            let room = memory.map_err(|error| failed(&error))?.data_mut(&mut store);
-            pages::prefer_huge(&mut room[..len]);
+            let capacity = memory.map_err(|error| failed(&error))?.data_mut(&mut store);
+            pages::prefer_huge(&mut capacity[..len]);
             let runs = (self.runs.load(Ordering::Relaxed) + 1).max(RUNS_MIN);
             let share = self.compilation.map_or(u64::MAX, |steps| steps / runs);
             let mut machine =
-                WipeOnDrop(Machine::new(&self.script, room, runtime, share, deadline, stop));
+                WipeOnDrop(Machine::new(&self.script, capacity, runtime, share, deadline, stop));
             work(&mut machine.0);
             if machine.0.work >= COUNTED_MIN {
                 self.count_run();

@@ -103,8 +103,8 @@ impl Supplier {
         let spare =
             self.0.try_lock().ok().filter(|_| len <= SPARE_BYTES_MAX).and_then(|mut all| {
                 let fits = |spare: &Mapping| (spare.capacity, spare.guard) == (capacity, guard);
-                let place = all.iter().rposition(fits)?;
-                Some(all.remove(place))
+                let index = all.iter().rposition(fits)?;
+                Some(all.remove(index))
             });
         let mut mapping = spare.map_or_else(|| Mapping::new(capacity, guard), Ok)?;
         mapping.resize(len)?;

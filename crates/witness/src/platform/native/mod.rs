@@ -87,12 +87,16 @@ impl Module for Compiled {
     }
 
     fn has_import(&self, import: Import) -> bool {
-        self.module.imports().any(|it| it.name() == import.name())
+        self.module.imports().any(|known| known.name() == import.name())
     }
 
     fn memory_bytes(&self) -> u64 {
         let memory = self.module.get_export("memory");
-        memory.and_then(|it| it.memory().map(|it| it.minimum() * it.page_size())).unwrap_or(0)
+        memory
+            .and_then(|export| {
+                export.memory().map(|memory_type| memory_type.minimum() * memory_type.page_size())
+            })
+            .unwrap_or(0)
     }
 
     fn run(
@@ -144,12 +148,13 @@ fn run_on_thread(
             if unwatched.take_if(|until| *until <= now).is_some() {
                 _watching = Some(watch_signal(scope, engine, stop));
             }
-            let patience = unwatched.unwrap_or(deadline).min(deadline).checked_duration_since(now);
-            if patience.is_none() {
+            let wait_limit =
+                unwatched.unwrap_or(deadline).min(deadline).checked_duration_since(now);
+            if wait_limit.is_none() {
                 // Each new epoch makes all sandboxes of this generator look at their deadlines.
                 engine.increment_epoch();
             }
-            match lines.recv_timeout(patience.unwrap_or(Duration::from_millis(10))) {
+            match lines.recv_timeout(wait_limit.unwrap_or(Duration::from_millis(10))) {
                 Ok(line) => log.iter_mut().for_each(|log| log(&line)),
                 Err(mpsc::RecvTimeoutError::Timeout) => {}
                 Err(mpsc::RecvTimeoutError::Disconnected) => break,

@@ -13,7 +13,8 @@ pub(crate) fn prefer_huge(memory: &mut [u8]) {
     const HUGE_PAGE: usize = 2 << 20;
     let skipped = memory.as_ptr().align_offset(HUGE_PAGE);
     let pages = memory.get_mut(skipped..).unwrap_or_default();
-    let (start, len) = (pages.as_mut_ptr().cast(), pages.len() / HUGE_PAGE * HUGE_PAGE);
+    let start = pages.as_mut_ptr().cast();
+    let len = pages.len() / HUGE_PAGE * HUGE_PAGE;
     // SAFETY: the range is within the memory, and this advice changes no content. A refusal only
     // leaves the pages small.
     let _ = unsafe { rustix::mm::madvise(start, len, rustix::mm::Advice::LinuxHugepage) };

@@ -26,7 +26,7 @@ pub(super) type Number = [Value; 4];
 
 /// An address in the module's memory.
 #[derive(Clone, Copy, PartialEq)]
-pub(super) enum Place {
+pub(super) enum Location {
     /// The address is the parameter with this index.
     Parameter(u32),
     Fixed(u32),
@@ -97,9 +97,9 @@ impl<'a> Code<'a> {
     }
 
     /// Pushes the addresses that a function gets.
-    pub(super) fn pass(&mut self, places: &[Place]) -> &mut Self {
-        for place in places {
-            self.push_place(*place);
+    pub(super) fn pass(&mut self, locations: &[Location]) -> &mut Self {
+        for location in locations {
+            self.push_location(*location);
         }
         self
     }
@@ -112,13 +112,13 @@ impl<'a> Code<'a> {
         self
     }
 
-    pub(super) fn push_place(&mut self, place: Place) -> &mut Self {
-        match place {
-            Place::Parameter(index) => _ = self.op().local_get(index),
-            Place::Fixed(address) => _ = self.op().i32_const(address.cast_signed()),
-            Place::Computed(value) => _ = self.push(value).op().i32_wrap_i64(),
-            Place::After(local, 0) => _ = self.op().local_get(local),
-            Place::After(local, bytes) => {
+    pub(super) fn push_location(&mut self, location: Location) -> &mut Self {
+        match location {
+            Location::Parameter(index) => _ = self.op().local_get(index),
+            Location::Fixed(address) => _ = self.op().i32_const(address.cast_signed()),
+            Location::Computed(value) => _ = self.push(value).op().i32_wrap_i64(),
+            Location::After(local, 0) => _ = self.op().local_get(local),
+            Location::After(local, bytes) => {
                 self.op().local_get(local).i32_const(bytes.cast_signed()).i32_add();
             }
         }
@@ -126,12 +126,12 @@ impl<'a> Code<'a> {
     }
 
     /// Pushes an address for a load or a store, which adds the constant part itself.
-    fn access(&mut self, place: Place, offset: u64) -> MemArg {
-        let (base, bytes) = match place {
-            Place::After(local, bytes) => (Place::After(local, 0), bytes),
-            _ => (place, 0),
+    fn access(&mut self, location: Location, offset: u64) -> MemArg {
+        let (base, bytes) = match location {
+            Location::After(local, bytes) => (Location::After(local, 0), bytes),
+            _ => (location, 0),
         };
-        self.push_place(base);
+        self.push_location(base);
         after(offset + u64::from(bytes))
     }
 
@@ -176,29 +176,35 @@ impl<'a> Code<'a> {
         self.pop()
     }
 
-    pub(super) fn load(&mut self, place: Place, offset: u64) -> Value {
-        let access = self.access(place, offset);
+    pub(super) fn load(&mut self, location: Location, offset: u64) -> Value {
+        let access = self.access(location, offset);
         self.op().i64_load(access);
         self.pop()
     }
 
-    pub(super) fn store(&mut self, place: Place, offset: u64, value: Value) {
-        let access = self.access(place, offset);
+    pub(super) fn store(&mut self, location: Location, offset: u64, value: Value) {
+        let access = self.access(location, offset);
         self.push(value).op().i64_store(access);
     }
 
-    pub(super) fn load_number(&mut self, place: Place, offset: u64) -> Number {
-        [0, 8, 16, 24].map(|limb| self.load(place, offset + limb))
+    pub(super) fn load_number(&mut self, location: Location, offset: u64) -> Number {
+        [0, 8, 16, 24].map(|limb| self.load(location, offset + limb))
     }
 
-    pub(super) fn store_number(&mut self, place: Place, offset: u64, number: Number) {
+    pub(super) fn store_number(&mut self, location: Location, offset: u64, number: Number) {
         for (limb, value) in (0..).zip(number) {
-            self.store(place, offset + 8 * limb, value);
+            self.store(location, offset + 8 * limb, value);
         }
     }
 
     /// Adds to the numbers from an address on, or subtracts from them.
-    pub(super) fn accumulate(&mut self, to: Place, offset: u64, values: &[Value], subtract: bool) {
+    pub(super) fn accumulate(
+        &mut self,
+        to: Location,
+        offset: u64,
+        values: &[Value],
+        subtract: bool,
+    ) {
         let mut carry = ZERO;
         for (offset, value) in (offset..).step_by(8).zip(values) {
             let old = self.load(to, offset);
@@ -371,7 +377,8 @@ impl<'a> Code<'a> {
     ///
     /// The quotient is estimated from the highest bits, and is at most one too low.
     pub(super) fn scaled(&mut self, number: Number, factor: Value) -> Number {
-        let (modulus, high) = (Self::constant(self.field.modulus), self.field.bits - 32 - 192);
+        let modulus = Self::constant(self.field.modulus);
+        let high = self.field.bits - 32 - 192;
         let sign = self.with((factor, Value::Constant(63)), Instruction::I64ShrS);
         let (negated, _) = self.subtract(modulus, number);
         let number = self.choose(sign, negated, number);

@@ -53,15 +53,18 @@ fn halves(code: &mut Code<'_>, limb: Value) -> [Value; 2] {
 
 /// `left * right / 2^256` modulo the prime, and below twice the prime.
 pub(super) fn product(code: &mut Code<'_>, left: Number, right: Number) -> Number {
-    let (left, right) = (digits(code, left, EXCESS_BITS), digits(code, right, 0));
+    let left = digits(code, left, EXCESS_BITS);
+    let right = digits(code, right, 0);
     let modulus = digits(code, Code::constant(code.field.modulus), 0);
     let inverse = code.field.inverse.cast_signed() & DIGIT_MASK;
-    let (mut factors, mut result, mut carry) = (Vec::new(), Vec::new(), ZERO);
+    let mut factors = Vec::new();
+    let mut result = Vec::new();
+    let mut carry = ZERO;
     for column in 0..2 * DIGITS {
         code.push(carry);
         for (first, second) in [(&left, &right), (&factors, &modulus)] {
             for (index, digit) in first.iter().enumerate().take(column + 1) {
-                if let Some(other) = second.get(column - index).filter(|it| **it != ZERO) {
+                if let Some(other) = second.get(column - index).filter(|limb| **limb != ZERO) {
                     code.push(*digit).push(*other).op().i64_mul().i64_add();
                 }
             }
@@ -90,7 +93,9 @@ fn digits(code: &mut Code<'_>, number: Number, shift: i64) -> Vec<Value> {
 
 /// Takes `count` bits from a number whose parts have `width` bits. Constants give a constant.
 fn bits(code: &mut Code<'_>, parts: &[Value], width: i64, first: i64, count: i64) -> Value {
-    let (mask, mut constant, mut variables) = (u64::MAX >> (64 - count), 0, 0);
+    let mask = u64::MAX >> (64 - count);
+    let mut constant = 0;
+    let mut variables = 0;
     for (index, part) in (0..).zip(parts) {
         match (*part, index * width - first) {
             (_, shift) if shift <= -width || shift >= count => continue,

@@ -2,7 +2,7 @@
 
 use wasmparser::Operator;
 
-use crate::rewrite::code::{Code, Place, after};
+use crate::rewrite::code::{Code, Location, after};
 use crate::rewrite::guards;
 use crate::rewrite::patterns::{Frame, STACK_POINTER};
 
@@ -17,7 +17,7 @@ pub(super) enum Region {
 /// A number of 32 bits. Its local keeps its value until the statement ends.
 #[derive(Clone, Copy)]
 pub(super) struct Address {
-    pub(super) place: Place,
+    pub(super) location: Location,
     pub(super) region: Region,
 }
 
@@ -41,13 +41,15 @@ impl Addresses {
         frame: Option<Frame>,
         operator: &Operator<'_>,
     ) -> Option<()> {
-        let is_fixed = |it| frame.is_some_and(|own| [own.variables, own.temporaries].contains(&it));
+        let is_fixed =
+            |local| frame.is_some_and(|own| [own.variables, own.temporaries].contains(&local));
         let result = match *operator {
-            Operator::I32Const { value } => {
-                Address { place: Place::Fixed(value.cast_unsigned()), region: Region::Unknown }
-            }
+            Operator::I32Const { value } => Address {
+                location: Location::Fixed(value.cast_unsigned()),
+                region: Region::Unknown,
+            },
             Operator::LocalGet { local_index: local } if is_fixed(local) => {
-                Address { place: Place::After(local, 0), region: Region::Frame }
+                Address { location: Location::After(local, 0), region: Region::Frame }
             }
             Operator::LocalGet { local_index: local } => {
                 code.op().local_get(local);
@@ -63,16 +65,17 @@ impl Addresses {
             Operator::I32Mul => self.pop(code).times(self.pop(code), code),
             Operator::I32GeU => self.pop(code).is_at_most(self.pop(code), code),
             Operator::I32Load { memarg } => {
-                let from = self.pop(code).place;
+                let from = self.pop(code).location;
                 guards::push_word(code, from, memarg.offset as u32);
                 code.op().i32_load(after(memarg.offset));
-                let is_stack = from == Place::Fixed(STACK_POINTER);
+                let is_stack = from == Location::Fixed(STACK_POINTER);
                 Address::pop(code, if is_stack { Region::Unknown } else { Region::Signals })
             }
             Operator::I32Store { memarg } => {
-                let (word, to) = (self.pop(code).place, self.pop(code).place);
+                let word = self.pop(code).location;
+                let to = self.pop(code).location;
                 guards::push_word(code, to, memarg.offset as u32);
-                code.push_place(word).op().i32_store(after(memarg.offset));
+                code.push_location(word).op().i32_store(after(memarg.offset));
                 return Some(());
             }
             _ => return None,
@@ -83,7 +86,7 @@ impl Addresses {
 
     fn set(&mut self, code: &mut Code<'_>, local: u32) -> Address {
         let address = self.pop(code);
-        code.push_place(address.place).op().local_set(local);
+        code.push_location(address.location).op().local_set(local);
         self.of_signals &= !(1 << local);
         self.of_signals |= u128::from(address.region == Region::Signals) << local;
         address
@@ -93,13 +96,13 @@ impl Addresses {
 impl Address {
     /// Takes the number that the new code has pushed.
     pub(super) fn pop(code: &mut Code<'_>, region: Region) -> Self {
-        Self { place: Place::After(code.pop_word(), 0), region }
+        Self { location: Location::After(code.pop_word(), 0), region }
     }
 
     fn plus(self, other: Self, code: &mut Code<'_>) -> Self {
-        use Place::{After, Fixed};
+        use Location::{After, Fixed};
         let region = self.region.max(other.region);
-        let place = match [self.place, other.place] {
+        let location = match [self.location, other.location] {
             [Fixed(a), Fixed(b)] => Fixed(a.wrapping_add(b)),
             [After(local, a), Fixed(b)] | [Fixed(a), After(local, b)] => {
                 After(local, a.wrapping_add(b))
@@ -109,23 +112,25 @@ impl Address {
                 return Self::pop(code, region);
             }
         };
-        Self { place, region }
+        Self { location, region }
     }
 
     fn is_at_most(self, other: Self, code: &mut Code<'_>) -> Self {
-        if let [Place::Fixed(a), Place::Fixed(b)] = [self.place, other.place] {
-            return Self { place: Place::Fixed((a <= b).into()), region: Region::Unknown };
+        if let [Location::Fixed(a), Location::Fixed(b)] = [self.location, other.location] {
+            return Self { location: Location::Fixed((a <= b).into()), region: Region::Unknown };
         }
-        code.pass(&[self.place, other.place]).op().i32_le_u();
+        code.pass(&[self.location, other.location]).op().i32_le_u();
         Self::pop(code, Region::Unknown)
     }
 
     fn times(self, other: Self, code: &mut Code<'_>) -> Self {
-        match [self.place, other.place] {
-            [Place::Fixed(a), Place::Fixed(b)] => {
-                Self { place: Place::Fixed(a.wrapping_mul(b)), ..self }
+        match [self.location, other.location] {
+            [Location::Fixed(a), Location::Fixed(b)] => {
+                Self { location: Location::Fixed(a.wrapping_mul(b)), ..self }
             }
-            [Place::Fixed(1), place] | [place, Place::Fixed(1)] => Self { place, ..self },
+            [Location::Fixed(1), location] | [location, Location::Fixed(1)] => {
+                Self { location, ..self }
+            }
             both => {
                 code.pass(&both).op().i32_mul();
                 Self::pop(code, Region::Unknown)

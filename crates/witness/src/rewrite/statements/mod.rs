@@ -60,15 +60,17 @@ impl<'a> Rewriter<'a> {
     /// The new bodies of all but the field functions. `None` unless all of the circuit's code can
     /// be guarded.
     pub(super) fn functions(&mut self) -> Option<Vec<Vec<u8>>> {
-        let (parts, mut new, mut room) = (self.parts, Vec::new(), GROWTH_ALWAYS);
+        let parts = self.parts;
+        let mut new = Vec::new();
+        let mut capacity = GROWTH_ALWAYS;
         let bodies = (parts.imports..).zip(&parts.bodies).zip(&parts.signatures);
         for ((index, body), signature) in bodies.skip(COUNT as usize) {
-            room += GROWTH_MAX * body.as_bytes().len();
+            capacity += GROWTH_MAX * body.as_bytes().len();
             let body = match index >= self.roles.first_of_circuit {
-                true => self.circuit_function(body, signature.as_ref()?.parameters, room)?,
+                true => self.circuit_function(body, signature.as_ref()?.parameters, capacity)?,
                 false => body.as_bytes().to_vec(),
             };
-            room = room.checked_sub(body.len())?;
+            capacity = capacity.checked_sub(body.len())?;
             new.push(body);
         }
         Some(new)
@@ -78,21 +80,26 @@ impl<'a> Rewriter<'a> {
         &mut self,
         body: &FunctionBody<'_>,
         parameters: u32,
-        room: usize,
+        capacity: usize,
     ) -> Option<Vec<u8>> {
         let locals = locals(body).filter(|locals| parameters + locals <= LOCALS_MAX)?;
-        let (mut operators, old) = (body.get_operators_reader().ok()?, body.as_bytes());
-        let position =
-            |it: &OperatorsReader<'_>| (it.original_position() - body.range().start) as usize;
-        let (start, frame) = (position(&operators), Frame::read(&mut operators));
+        let mut operators = body.get_operators_reader().ok()?;
+        let old = body.as_bytes();
+        let position = |reader: &OperatorsReader<'_>| {
+            (reader.original_position() - body.range().start) as usize
+        };
+        let start = position(&operators);
+        let frame = Frame::read(&mut operators);
         self.inlined_left[0] = INLINED_MAX[0];
         let mut writer = Writer::new(self, frame, parameters + locals);
         writer.code.instructions.extend(&old[start..position(&operators)]);
         while !operators.eof() {
-            let (start, operator) = (position(&operators), operators.read().ok()?);
+            let start = position(&operators);
+            let operator = operators.read().ok()?;
             writer.take(&operator, &old[start..position(&operators)], &mut operators)?;
             let work = writer.code.variables.len() as u64 * writer.branches as u64;
-            if work > WORK_PER_BYTE * old.len() as u64 || writer.code.instructions.len() > room {
+            if work > WORK_PER_BYTE * old.len() as u64 || writer.code.instructions.len() > capacity
+            {
                 return None;
             }
         }
@@ -105,14 +112,15 @@ impl<'a> Rewriter<'a> {
     fn slot(&self, operator: &Operator<'_>) -> Option<Option<Slot>> {
         let Operator::Call { function_index } = operator else { return Some(None) };
         match function_index.wrapping_sub(self.parts.imports) {
-            place @ ..COUNT => Slot::called_at(place).map(Some),
+            location @ ..COUNT => Slot::called_at(location).map(Some),
             _ => Some(None),
         }
     }
 
     fn constant(&self, address: u32) -> Option<&'a [u8; ELEMENT_BYTES as usize]> {
         let (first, bytes) = self.parts.constants();
-        let offset = address.checked_sub(first).filter(|it| it.is_multiple_of(ELEMENT_BYTES))?;
+        let offset =
+            address.checked_sub(first).filter(|offset| offset.is_multiple_of(ELEMENT_BYTES))?;
         bytes.get(offset as usize..)?.first_chunk()
     }
 
@@ -131,7 +139,7 @@ impl<'a> Rewriter<'a> {
         let offset = self.arrays.len();
         for address in &addresses {
             let element = self.constant(*address);
-            self.arrays.extend_from_slice(element.map_or(&[], |it| it));
+            self.arrays.extend_from_slice(element.map_or(&[], |bytes| bytes));
         }
         self.offsets.insert(addresses, offset);
         offset

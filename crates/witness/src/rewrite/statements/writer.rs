@@ -10,8 +10,8 @@ use wasmparser::{Operator, OperatorsReader};
 use super::Rewriter;
 use super::addresses::{Address, Addresses, Region};
 use super::checks::{Bound, Checks, Exit, IndexCheck};
-use crate::rewrite::code::{Code, Place};
-use crate::rewrite::functions::PIECE_MAX;
+use crate::rewrite::code::{Code, Location};
+use crate::rewrite::functions::CHUNK_MAX;
 use crate::rewrite::guards::{self, INVALID};
 use crate::rewrite::patterns::{COPY_LOOP_LEN, ELEMENT_BYTES, Frame, copy_loop};
 use crate::rewrite::short::{self, Operand, Step};
@@ -20,7 +20,7 @@ use crate::rewrite::slots::Slot;
 /// Fewer constants than this are assigned one by one.
 const ARRAY_MIN: usize = 8;
 /// A longer array is cleared at once.
-const PIECES_MAX: u32 = 4;
+const CHUNKS_MAX: u32 = 4;
 /// The most operators in a batch, and the most indices that are remembered.
 const PENDING_MAX: usize = 64;
 
@@ -38,7 +38,7 @@ pub(super) struct Writer<'a, 'm> {
     /// The operators that follow them.
     batch: Vec<Step>,
     /// The variables that this statement has used as indices, with their values.
-    indices: Vec<(Place, Address)>,
+    indices: Vec<(Location, Address)>,
     /// For each open block, whether it is a loop or in one.
     blocks: Vec<bool>,
     /// About how many blocks and branches are written.
@@ -83,14 +83,14 @@ impl<'a, 'm> Writer<'a, 'm> {
             (Some(slot), _) => self.operate(slot)?,
             (_, Op::Call { function_index }) if Some(*function_index) == self.module.roles.log => {
                 let address = self.pop();
-                let place = self.operand(address).place();
-                self.addresses.stack.push(Address { place, ..address });
+                let location = self.operand(address).location();
+                self.addresses.stack.push(Address { location, ..address });
                 self.keep(operator, bytes);
             }
             (_, Op::Block { .. })
-                if let Some(it) = copy_loop(following.get_binary_reader(), copy) =>
+                if let Some(other) = copy_loop(following.get_binary_reader(), copy) =>
             {
-                self.copy_array(it);
+                self.copy_array(other);
                 (0..COPY_LOOP_LEN).for_each(|_| drop(following.read()));
             }
             (_, Op::If { blockty: wasmparser::BlockType::Empty })
@@ -99,7 +99,7 @@ impl<'a, 'm> Writer<'a, 'm> {
             {
                 skip_to(following, checks.reader.original_position())?;
                 let condition = self.pop();
-                self.exit_on(condition.place, exit);
+                self.exit_on(condition.location, exit);
             }
             (_, Op::LocalSet { local_index }) if let Some(check) = checks.index(*local_index) => {
                 skip_to(following, checks.reader.original_position())?;
@@ -127,7 +127,7 @@ impl<'a, 'm> Writer<'a, 'm> {
     fn keep(&mut self, operator: &Operator<'_>, bytes: &[u8]) {
         self.flush();
         for address in self.addresses.stack.drain(..) {
-            self.code.push_place(address.place);
+            self.code.push_location(address.location);
         }
         self.code.instructions.extend(bytes);
         self.branches += crate::check::branches(operator) as usize;
@@ -140,12 +140,12 @@ impl<'a, 'm> Writer<'a, 'm> {
     }
 
     /// The addresses on the stack stay known, because no path joins this one again.
-    fn exit_on(&mut self, condition: Place, exit: Exit<'_>) {
-        if matches!(condition, Place::Fixed(number) if (number == 0) != exit.is_on_zero) {
+    fn exit_on(&mut self, condition: Location, exit: Exit<'_>) {
+        if matches!(condition, Location::Fixed(number) if (number == 0) != exit.is_on_zero) {
             return;
         }
         self.flush();
-        self.code.push_place(condition);
+        self.code.push_location(condition);
         self.exit(exit);
     }
 
@@ -165,16 +165,16 @@ impl<'a, 'm> Writer<'a, 'm> {
     fn check_index(&mut self, check: IndexCheck<'_>) -> Option<()> {
         let index = self.pop();
         let frame = self.frame?;
-        let result = Place::After(check.base_local, check.offset);
+        let result = Location::After(check.base_local, check.offset);
         // circom does not count this temporary, so it can be the first element after the frame.
-        let room = (frame.bytes - frame.variable_bytes).saturating_add(ELEMENT_BYTES);
-        if !is_element(result, frame.temporaries, room)
-            || index.place == result
+        let capacity = (frame.bytes - frame.variable_bytes).saturating_add(ELEMENT_BYTES);
+        if !is_element(result, frame.temporaries, capacity)
+            || index.location == result
             || is_unknown(index)
         {
             return None;
         }
-        let address = Address { place: result, region: Region::Frame };
+        let address = Address { location: result, region: Region::Frame };
         for (local_index, address) in [(check.index_local, index), (check.result_local, address)] {
             self.addresses.stack.push(address);
             self.addresses.apply(
@@ -186,7 +186,7 @@ impl<'a, 'm> Writer<'a, 'm> {
         let element = self.operand(index);
         for Bound { comparison, limit, exit } in check.bounds {
             let limit =
-                self.operand(Address { place: Place::Fixed(limit), region: Region::Unknown });
+                self.operand(Address { location: Location::Fixed(limit), region: Region::Unknown });
             self.batch.extend([
                 Step { slot: comparison, to: Some(result), operands: vec![element, limit] },
                 Step { slot: Slot::IsTrue, to: None, operands: vec![Operand::Element(result)] },
@@ -205,7 +205,7 @@ impl<'a, 'm> Writer<'a, 'm> {
             self.code.op().local_get(local).local_get(count);
             self.code.call(Slot::Guard);
         }
-        self.code.push_place(Place::After(count, 0)).call(Slot::CopyN);
+        self.code.push_location(Location::After(count, 0)).call(Slot::CopyN);
         let mut code = self.code.op();
         for local in [to, from] {
             code.local_get(count).i32_const(ELEMENT_BYTES.cast_signed()).i32_mul();
@@ -215,13 +215,16 @@ impl<'a, 'm> Writer<'a, 'm> {
     }
 
     fn assign(&mut self) {
-        let (from, to) = (self.pop(), self.pop());
-        let (from, to) = (self.operand(from), self.guarded(to));
+        let from = self.pop();
+        let to = self.pop();
+        let from = self.operand(from);
+        let to = self.guarded(to);
         let joins_array = self.is_variable(to) && self.batch.is_empty();
-        if let (Operand::Constant(constant, _), Place::After(local, offset), true) =
+        if let (Operand::Constant(constant, _), Location::After(local, offset), true) =
             (from, to, joins_array)
         {
-            let end = self.array.as_ref().map(|it| it.1 + ELEMENT_BYTES * it.2.len() as u32);
+            let end =
+                self.array.as_ref().map(|array| array.1 + ELEMENT_BYTES * array.2.len() as u32);
             if end != Some(offset) {
                 self.write_array();
             }
@@ -236,11 +239,12 @@ impl<'a, 'm> Writer<'a, 'm> {
     fn operate(&mut self, slot: Slot) -> Option<()> {
         let addresses: Vec<Address> = (0..slot.operands()?).map(|_| self.pop()).collect();
         let result = self.pop();
-        let operands = addresses.iter().rev().map(|it| self.operand(*it)).collect();
+        let operands = addresses.iter().rev().map(|address| self.operand(*address)).collect();
         // Most of circom's functions fail if their result overwrites an operand. Its equality does
         // not, and only that gets unknown addresses, in the loop that compares arrays.
-        let may_be_result = |it: &Address| it.place == result.place || is_unknown(*it);
-        let is_apart = self.is_temporary(result.place) && !addresses.iter().any(may_be_result);
+        let may_be_result =
+            |operand: &Address| operand.location == result.location || is_unknown(*operand);
+        let is_apart = self.is_temporary(result.location) && !addresses.iter().any(may_be_result);
         let to = if is_apart || slot == Slot::Eq { self.guarded(result) } else { return None };
         self.batch.push(Step { slot, to: Some(to), operands });
         if !is_apart || self.batch.len() >= PENDING_MAX {
@@ -251,56 +255,61 @@ impl<'a, 'm> Writer<'a, 'm> {
 
     fn ask(&mut self, question: Slot) {
         let address = self.pop();
-        let is_index = question == Slot::ToInt && self.is_variable(address.place);
-        if let Some((_, index)) = self.indices.iter().find(|it| is_index && it.0 == address.place) {
+        let is_index = question == Slot::ToInt && self.is_variable(address.location);
+        if let Some((_, index)) =
+            self.indices.iter().find(|entry| is_index && entry.0 == address.location)
+        {
             return self.addresses.stack.push(*index);
         }
         let step = Step { slot: question, to: None, operands: vec![self.operand(address)] };
-        if self.is_temporary(address.place) {
+        if self.is_temporary(address.location) {
             self.batch.push(step);
             self.flush();
         } else {
             self.write(&[step]);
         }
-        let answer = Address::pop(&mut self.code, Region::Unknown);
-        self.addresses.stack.push(answer);
+        let response = Address::pop(&mut self.code, Region::Unknown);
+        self.addresses.stack.push(response);
         if is_index && self.indices.len() < PENDING_MAX {
-            self.indices.push((address.place, answer));
+            self.indices.push((address.location, response));
         }
     }
 
     fn operand(&mut self, address: Address) -> Operand {
-        match address.place {
-            Place::Fixed(at) if self.module.constant(at).is_some() => self.module.operand(at),
+        match address.location {
+            Location::Fixed(at) if self.module.constant(at).is_some() => self.module.operand(at),
             _ => Operand::Element(self.guarded(address)),
         }
     }
 
     /// The address of a whole element that is no constant, or else an invalid one.
-    fn guarded(&mut self, Address { place, region }: Address) -> Place {
+    fn guarded(&mut self, Address { location, region }: Address) -> Location {
         match (region, self.frame) {
-            _ if self.is_variable(place) || self.is_temporary(place) => place,
-            _ if matches!(place, Place::Fixed(_)) => INVALID,
-            (Region::Signals, _) => guards::signal(&mut self.code, place),
+            _ if self.is_variable(location) || self.is_temporary(location) => location,
+            _ if matches!(location, Location::Fixed(_)) => INVALID,
+            (Region::Signals, _) => guards::signal(&mut self.code, location),
             (Region::Frame, Some(Frame { variables, .. })) => {
-                let [first, count] = [variables, self.variable_count].map(|it| Place::After(it, 0));
-                guards::element(&mut self.code, place, first, count)
+                let [first, count] =
+                    [variables, self.variable_count].map(|local| Location::After(local, 0));
+                guards::element(&mut self.code, location, first, count)
             }
             _ => {
                 // It may be a temporary.
                 self.flush();
-                self.code.pass(&[place, Place::Fixed(1)]).call(Slot::Guard);
-                Place::After(self.code.pop_word(), 0)
+                self.code.pass(&[location, Location::Fixed(1)]).call(Slot::Guard);
+                Location::After(self.code.pop_word(), 0)
             }
         }
     }
 
-    fn is_variable(&self, place: Place) -> bool {
-        self.frame.is_some_and(|it| is_element(place, it.variables, it.variable_bytes))
+    fn is_variable(&self, location: Location) -> bool {
+        self.frame.is_some_and(|frame| is_element(location, frame.variables, frame.variable_bytes))
     }
 
-    fn is_temporary(&self, place: Place) -> bool {
-        self.frame.is_some_and(|it| is_element(place, it.temporaries, it.bytes - it.variable_bytes))
+    fn is_temporary(&self, location: Location) -> bool {
+        self.frame.is_some_and(|frame| {
+            is_element(location, frame.temporaries, frame.bytes - frame.variable_bytes)
+        })
     }
 
     fn is_in_loop(&self) -> bool {
@@ -335,7 +344,7 @@ impl<'a, 'm> Writer<'a, 'm> {
             _ => constants.len(),
         };
         for (index, constant) in (together as u32..).zip(constants.split_off(together)) {
-            let to = Some(Place::After(local, first + ELEMENT_BYTES * index));
+            let to = Some(Location::After(local, first + ELEMENT_BYTES * index));
             let operands = vec![self.module.operand(constant)];
             Step { slot: Slot::Copy, to, operands }.call(&mut self.code);
         }
@@ -350,17 +359,17 @@ impl<'a, 'm> Writer<'a, 'm> {
             return self.clear(local, first, constants.len() as u32);
         }
         let offset = self.module.array(constants);
-        let mut code = self.code.push_place(Place::After(local, first)).op();
+        let mut code = self.code.push_location(Location::After(local, first)).op();
         code.i32_const(offset as i32).i32_const(bytes).memory_init(0, 0);
     }
 
     fn clear(&mut self, local: u32, first: u32, count: u32) {
-        let piece = if count <= PIECES_MAX * PIECE_MAX { PIECE_MAX } else { count };
-        for done in (0..count).step_by(piece as usize) {
-            let bytes = ELEMENT_BYTES * piece.min(count - done);
-            let place = Place::After(local, first + ELEMENT_BYTES * done);
+        let chunk = if count <= CHUNKS_MAX * CHUNK_MAX { CHUNK_MAX } else { count };
+        for done in (0..count).step_by(chunk as usize) {
+            let bytes = ELEMENT_BYTES * chunk.min(count - done);
+            let location = Location::After(local, first + ELEMENT_BYTES * done);
             self.code
-                .push_place(place)
+                .push_location(location)
                 .op()
                 .i32_const(0)
                 .i32_const(bytes.cast_signed())
@@ -377,11 +386,11 @@ fn skip_to(operators: &mut OperatorsReader<'_>, position: u64) -> Option<()> {
 }
 
 fn is_unknown(address: Address) -> bool {
-    address.region == Region::Unknown && !matches!(address.place, Place::Fixed(_))
+    address.region == Region::Unknown && !matches!(address.location, Location::Fixed(_))
 }
 
 /// Whether this is one of the elements in so many bytes after a local's address.
-fn is_element(place: Place, local: u32, bytes: u32) -> bool {
-    matches!(place, Place::After(base, offset)
+fn is_element(location: Location, local: u32, bytes: u32) -> bool {
+    matches!(location, Location::After(base, offset)
         if base == local && offset < bytes && offset.is_multiple_of(ELEMENT_BYTES))
 }

@@ -1,6 +1,6 @@
 //! Runs modules that circom made, in each form, and compares all that they leave behind.
 //!
-//! `CIRCOM_MODULES` names a folder with published ones, which `scripts/parts.sh` downloads.
+//! `CIRCOM_MODULES` names a folder with published ones, which `scripts/install-tools.sh` downloads.
 
 use std::path::Path;
 use std::sync::Mutex;
@@ -54,12 +54,14 @@ impl Pair {
     pub(super) fn with_narrow(self) -> Self {
         let (parts, mut field) = recognise(&self.wasm).unwrap();
         field.has_wide_arithmetic = false;
-        let (code, limits) = (rewrite(&parts, &field).unwrap(), Limits::default());
+        let code = rewrite(&parts, &field).unwrap();
+        let limits = Limits::default();
         let mut compiled = Generator::compile_unchanged(&code, limits, None).unwrap();
         // Only the original tells where the wires are, so its generator gets the narrow code.
         let mut narrow = Generator::compile(&self.wasm, limits).unwrap();
-        let [old, new] = [&mut narrow, &mut compiled]
-            .map(|it| &mut std::sync::Arc::get_mut(&mut runner_mut(it).first).unwrap().module);
+        let [old, new] = [&mut narrow, &mut compiled].map(|generator| {
+            &mut std::sync::Arc::get_mut(&mut runner_mut(generator).first).unwrap().module
+        });
         std::mem::swap(old, new);
         *narrow.runner().unwrap().unchanged.lock().unwrap() =
             Some(self.unchanged.runner().unwrap().first.clone());
@@ -74,10 +76,12 @@ impl Pair {
     }
 
     pub(super) fn compare(&self, json: &str) -> Run {
-        let [new, old] = [&self.rewritten, &self.unchanged].map(|it| run(it, json));
+        let [new, old] = [&self.rewritten, &self.unchanged].map(|generator| run(generator, json));
         // If the interpreter gives up, it fails for lack of time to compile.
         let limits = Limits { compilation: Duration::ZERO, ..Limits::default() };
-        match Generator::compile_lazily(&self.wasm, limits, None).map(|it| run(&it, json)) {
+        match Generator::compile_lazily(&self.wasm, limits, None)
+            .map(|generator| run(&generator, json))
+        {
             Ok(Run { wires: Err(GeneratorError::Limit(_)), .. }) if !new.is_rewritten => {}
             Ok(interpreted) => self.assert_same(&interpreted, &old, json),
             Err(_) => assert!(self.unchanged.wires > 100_000, "a small circuit is compiled"),
@@ -105,7 +109,7 @@ impl Pair {
         let field = Field::new(self.rewritten.curve());
         for range in [signals as usize..words.start, words.end..old.memory.len() - 39] {
             for at in range.step_by(40) {
-                let [a, b] = [&new, &old].map(|it| &it.memory[at..at + 40]);
+                let [a, b] = [&new, &old].map(|instance| &instance.memory[at..at + 40]);
                 assert!(a == b || field.value(a) == field.value(b), "at {at} with {json}");
             }
         }
@@ -113,7 +117,8 @@ impl Pair {
 }
 
 fn run(generator: &Generator, json: &str) -> Run {
-    let (inputs, end) = (generator.inputs_of(json, None).unwrap(), Mutex::default());
+    let inputs = generator.inputs_of(json, None).unwrap();
+    let end = Mutex::default();
     let mut lines = Vec::new();
     let log = &mut |line: &str| lines.push(line.to_owned());
     let wires = generator.runner().unwrap().run(generator.limits, Some(log), |sandbox| {
@@ -132,7 +137,9 @@ pub(super) fn published(name: &str) -> Vec<u8> {
 /// The module with another section in the place of one.
 pub(super) fn with_section(wasm: &[u8], new: &impl wasm_encoder::Section) -> Vec<u8> {
     let mut module = Module::new();
-    for (id, range) in Parser::new(0).parse_all(wasm).filter_map(|it| it.unwrap().as_section()) {
+    for (id, range) in
+        Parser::new(0).parse_all(wasm).filter_map(|payload| payload.unwrap().as_section())
+    {
         match id == new.id() {
             true => module.section(new),
             false => module.section(&RawSection { id, data: &wasm[span(range)] }),
@@ -150,15 +157,16 @@ pub(super) fn compare_functions(wasm: &[u8]) {
 }
 
 #[test]
-#[ignore = "needs the generators that scripts/parts.sh downloads"]
+#[ignore = "needs the generators that scripts/install-tools.sh downloads"]
 fn the_original_functions_compute_what_ours_do() {
     compare_functions(&published("circuit2.wasm"));
 }
 
 #[test]
-#[ignore = "needs the generators that scripts/parts.sh downloads"]
+#[ignore = "needs the generators that scripts/install-tools.sh downloads"]
 fn the_scratch_space_has_none_of_circoms_data() {
-    let (wasm, scratch) = (published("circuit2.wasm"), scratch::Scratch::all());
+    let wasm = published("circuit2.wasm");
+    let scratch = scratch::Scratch::all();
     let (parts, field) = recognise(&wasm).unwrap();
     assert!(scratch.end <= field.regions.signals);
     for (first, bytes) in parts.data {
@@ -167,10 +175,12 @@ fn the_scratch_space_has_none_of_circoms_data() {
 }
 
 #[test]
-#[ignore = "needs the generators that scripts/parts.sh downloads"]
+#[ignore = "needs the generators that scripts/install-tools.sh downloads"]
 fn published_generators_are_rewritten_and_leave_the_same_values() {
-    let bits = format!(r#"{{"in": {:?}}}"#, Vec::from_iter((0..256).map(|it| it * it / 7 % 2)));
-    let (small, long) = (r#"{"a": 3, "b": 11}"#, r#"{"a": "18446744073709551615", "b": 5}"#);
+    let bits =
+        format!(r#"{{"in": {:?}}}"#, Vec::from_iter((0..256).map(|index| index * index / 7 % 2)));
+    let small = r#"{"a": 3, "b": 11}"#;
+    let long = r#"{"a": "18446744073709551615", "b": 5}"#;
     for (name, good, bad) in [
         ("mycircuit", &[small, long][..], &[][..]),
         ("multiplier2", &[small, long], &[]),
@@ -193,9 +203,10 @@ fn published_generators_are_rewritten_and_leave_the_same_values() {
 }
 
 #[test]
-#[ignore = "needs the generators that scripts/parts.sh downloads"]
+#[ignore = "needs the generators that scripts/install-tools.sh downloads"]
 fn a_deferred_rewrite_comes_after_the_first_runs() {
-    let (wasm, limits) = (published("multiplier2.wasm"), Limits::default());
+    let wasm = published("multiplier2.wasm");
+    let limits = Limits::default();
     let mut generator = Generator::compile_lazily(&wasm, limits, None).unwrap();
     let json = r#"{"a": -3, "b": "18446744073709551615"}"#;
     let expected = run(&generator, json).wires.unwrap();
@@ -212,11 +223,13 @@ fn a_deferred_rewrite_comes_after_the_first_runs() {
 
 /// The module, with a distance added to one of the indices that its templates compute.
 fn with_wrong_index(wasm: &[u8], chosen: usize, distance: i32) -> Vec<u8> {
-    let (parts, mut code, mut seen) = (known(wasm).unwrap().0, CodeSection::new(), 0);
+    let parts = known(wasm).unwrap().0;
+    let mut code = CodeSection::new();
+    let mut seen = 0;
     let to_int = Operator::Call { function_index: parts.imports + Slot::ToInt as u32 };
     for body in &parts.bodies {
-        let (mut bytes, mut operators) =
-            (body.as_bytes().to_vec(), body.get_operators_reader().unwrap());
+        let mut bytes = body.as_bytes().to_vec();
+        let mut operators = body.get_operators_reader().unwrap();
         let is_template = Frame::read(&mut operators).is_some();
         while is_template && !operators.eof() && seen <= chosen {
             seen += usize::from(operators.read().unwrap() == to_int);
@@ -234,7 +247,7 @@ fn with_wrong_index(wasm: &[u8], chosen: usize, distance: i32) -> Vec<u8> {
 }
 
 #[test]
-#[ignore = "needs the generators that scripts/parts.sh downloads"]
+#[ignore = "needs the generators that scripts/install-tools.sh downloads"]
 fn a_wrong_index_has_the_effect_that_it_has_in_the_original() {
     let wasm = published("circuit2.wasm");
     // The first index is that of a store, and the fourth that of a load. 40 times the last distance

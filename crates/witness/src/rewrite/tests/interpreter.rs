@@ -32,7 +32,9 @@ impl Interpreter {
         let (runtime, stop) = Default::default();
         let mut machine =
             Machine::new(&self.script, &mut self.memory, runtime, 1 << 20, deadline, stop);
-        machine.invoke(function, [argument.cast_unsigned().into(), 0, 0]).map(|it| it as i32)
+        machine
+            .invoke(function, [argument.cast_unsigned().into(), 0, 0])
+            .map(|number| number as i32)
     }
 }
 
@@ -40,13 +42,14 @@ impl Functions {
     pub(super) fn interpret(
         &self,
         slot: Slot,
-        is_one_place: bool,
+        is_one_location: bool,
         [a, b]: [&[u8; 40]; 2],
     ) -> Option<BigUint> {
-        let (mut bytes, field) = ([[0xff; 40], *a, *b], &self.native);
+        let mut bytes = [[0xff; 40], *a, *b];
+        let field = &self.native;
         let mut memory = memory::Memory::new(bytes.as_flattened_mut(), field.regions);
-        let places = [0, 40, if is_one_place { 40 } else { 80 }];
-        machine::operate(slot, places, &mut memory, field, &mut None)?;
+        let indices = [0, 40, if is_one_location { 40 } else { 80 }];
+        machine::operate(slot, indices, &mut memory, field, &mut None)?;
         assert!(bytes[0][7] == 0 || BigUint::from_bytes_le(&bytes[0][8..]) < self.field.prime);
         Some(self.field.value(&bytes[0]))
     }
@@ -59,7 +62,8 @@ impl Functions {
 
 /// Pushes a number. Meanwhile, locals change under the values on the stack.
 fn integer(drawn: &mut Operands, code: &mut InstructionSink<'_>, depth: u32) {
-    let (local, kind) = (drawn.word() as u32 % 3, drawn.word() % if depth == 0 { 2 } else { 19 });
+    let local = drawn.word() as u32 % 3;
+    let kind = drawn.word() % if depth == 0 { 2 } else { 19 };
     let constant = drawn.pick(&[0, 0, 1, 1, 40, -1, i32::MIN, 0x1234_5679]);
     let mut inner = |code: &mut InstructionSink<'_>| integer(drawn, code, depth - 1);
     (0..[2, 7].partition_point(|first| *first <= kind)).for_each(|_| inner(code));
@@ -93,8 +97,8 @@ fn integer(drawn: &mut Operands, code: &mut InstructionSink<'_>, depth: u32) {
 
 /// A module whose functions have one parameter and one result.
 fn module_of(functions: &[Function]) -> (Vec<u8>, Interpreter) {
-    let (field, mut exports) =
-        (Constants::new(Curve::Bn254, Regions::default()), ExportSection::new());
+    let field = Constants::new(Curve::Bn254, Regions::default());
+    let mut exports = ExportSection::new();
     exports.export("memory", ExportKind::Memory, 0);
     for index in 0..functions.len() as u32 {
         exports.export(&index.to_string(), ExportKind::Func, COUNT + index);
@@ -145,7 +149,8 @@ fn the_interpreter_gives_up_on_endless_or_unknown_code_and_on_traps() {
 
 /// A published module, with other instructions before those of its main template.
 fn with_prologue(write: impl FnOnce(&mut InstructionSink<'_>)) -> Vec<u8> {
-    let (wasm, mut code) = (published("circuit2.wasm"), CodeSection::new());
+    let wasm = published("circuit2.wasm");
+    let mut code = CodeSection::new();
     let mut bodies = known(&wasm).unwrap().0.bodies;
     let main = bodies.pop().unwrap();
     bodies.iter().for_each(|body| _ = code.raw(body.as_bytes()));
@@ -165,10 +170,11 @@ fn with_idle_loop(rounds: i32) -> Vec<u8> {
 }
 
 #[test]
-#[ignore = "needs the generators that scripts/parts.sh downloads"]
+#[ignore = "needs the generators that scripts/install-tools.sh downloads"]
 fn a_generator_is_compiled_after_some_runs_also_if_each_has_its_own_process() {
     let wasm = with_idle_loop(500_000);
-    let (folder, limits) = (tempfile::tempdir().unwrap(), Limits::default());
+    let folder = tempfile::tempdir().unwrap();
+    let limits = Limits::default();
     let expected =
         Generator::compile(&wasm, limits).unwrap().witness_of(INPUTS, None, None).unwrap();
     let compiles = |generator: &Generator| {
@@ -192,7 +198,7 @@ fn a_generator_is_compiled_after_some_runs_also_if_each_has_its_own_process() {
 }
 
 #[test]
-#[ignore = "needs the generators that scripts/parts.sh downloads"]
+#[ignore = "needs the generators that scripts/install-tools.sh downloads"]
 fn a_service_compiles_a_generator_for_its_seventeenth_witness_and_never_to_describe_it() {
     let wasm = published("circuit2.wasm");
     let limits = Limits::default();
@@ -217,7 +223,7 @@ fn a_service_compiles_a_generator_for_its_seventeenth_witness_and_never_to_descr
 }
 
 #[test]
-#[ignore = "needs the generators that scripts/parts.sh downloads"]
+#[ignore = "needs the generators that scripts/install-tools.sh downloads"]
 fn an_interpreted_run_ends_at_its_signal_and_is_not_compiled_for_that() {
     let wasm = with_prologue(|code| _ = code.loop_(BlockType::Empty).br(0).end());
     let generator = Generator::compile_lazily(&wasm, Limits::default(), None).unwrap();
@@ -229,7 +235,7 @@ fn an_interpreted_run_ends_at_its_signal_and_is_not_compiled_for_that() {
 }
 
 #[test]
-#[ignore = "needs the generators that scripts/parts.sh downloads"]
+#[ignore = "needs the generators that scripts/install-tools.sh downloads"]
 fn a_lazy_generator_has_the_errors_of_a_compiled_one() {
     let usual = Limits::default();
     let cases: [(fn(&mut InstructionSink<'_>), _); 5] = [
@@ -248,7 +254,7 @@ fn a_lazy_generator_has_the_errors_of_a_compiled_one() {
             [Generator::compile_lazily, Generator::compile_on_demand, Generator::compile_with].map(
                 |load| {
                     load(&wasm, limits, None)
-                        .and_then(|it| it.witness_of(INPUTS, None, None))
+                        .and_then(|generator| generator.witness_of(INPUTS, None, None))
                         .unwrap_err()
                 },
             );

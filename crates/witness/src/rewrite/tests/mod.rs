@@ -20,7 +20,7 @@ use wasmtime::{Engine, Func, Instance, Memory, Store, Val};
 use super::*;
 
 /// Where the result and the operands are.
-const PLACES: [i32; 3] = [4096, 4136, 4176];
+const INDICES: [i32; 3] = [4096, 4136, 4176];
 
 struct Functions {
     store: Store<()>,
@@ -70,7 +70,8 @@ impl Field {
 
     /// No result means that the module ends.
     fn result(&self, slot: Slot, a: &BigUint, b: &BigUint) -> Option<BigUint> {
-        let (prime, zero) = (&self.prime, &BigUint::ZERO);
+        let prime = &self.prime;
+        let zero = &BigUint::ZERO;
         let inverse = |value: &BigUint| value.modpow(&(prime - 2u8), prime);
         // Negative numbers are smaller than the others.
         let order = |value| (!self.is_negative(value), value.clone());
@@ -185,16 +186,16 @@ impl Functions {
     fn call(&mut self, slot: Slot, parameters: &[i32]) -> Option<i32> {
         let Some(mut narrow) = self.narrow.take() else { return self.call_once(slot, parameters) };
         let before = self.elements();
-        narrow.memory.write(&mut narrow.store, PLACES[0] as usize, &before).unwrap();
-        let [ours, other] =
-            [&mut *self, &mut *narrow].map(|it| (it.call_once(slot, parameters), it.elements()));
+        narrow.memory.write(&mut narrow.store, INDICES[0] as usize, &before).unwrap();
+        let [ours, other] = [&mut *self, &mut *narrow]
+            .map(|functions| (functions.call_once(slot, parameters), functions.elements()));
         assert_eq!(ours, other, "{slot:?} {parameters:?} {before:x?}");
         self.narrow = Some(narrow);
         ours.0
     }
 
-    fn elements(&self) -> [u8; 40 * PLACES.len()] {
-        *self.memory.data(&self.store)[PLACES[0] as usize..].first_chunk().unwrap()
+    fn elements(&self) -> [u8; 40 * INDICES.len()] {
+        *self.memory.data(&self.store)[INDICES[0] as usize..].first_chunk().unwrap()
     }
 
     fn call_once(&mut self, slot: Slot, parameters: &[i32]) -> Option<i32> {
@@ -205,42 +206,42 @@ impl Functions {
         Some(results.first().map_or(0, Val::unwrap_i32))
     }
 
-    fn element(&self, place: i32) -> BigUint {
-        let place = place as usize;
-        self.field.value(&self.memory.data(&self.store)[place..place + 40])
+    fn element(&self, index: i32) -> BigUint {
+        let index = index as usize;
+        self.field.value(&self.memory.data(&self.store)[index..index + 40])
     }
 
     /// Compares one operation. `places` are those of the result and of the operands.
-    fn compare(&mut self, slot: Slot, places: [i32; 3], elements: [&[u8; 40]; 2]) {
+    fn compare(&mut self, slot: Slot, indices: [i32; 3], elements: [&[u8; 40]; 2]) {
         let unary = [Slot::Copy, Slot::Neg, Slot::Not, Slot::Inv, Slot::LogicalNot].contains(&slot);
-        for (place, element) in places[1..].iter().zip(elements) {
-            self.memory.write(&mut self.store, *place as usize, element).unwrap();
+        for (index, element) in indices[1..].iter().zip(elements) {
+            self.memory.write(&mut self.store, *index as usize, element).unwrap();
         }
-        let [a, b] = [places[1], places[2]].map(|place| self.element(place));
+        let [a, b] = [indices[1], indices[2]].map(|index| self.element(index));
         let expected = match slot {
             // A defect of circom: it takes the base for its own Montgomery form.
-            Slot::Pow if places[1] == places[2] => {
+            Slot::Pow if indices[1] == indices[2] => {
                 let base = &a * &self.field.montgomery[1] % &self.field.prime;
                 self.field.result(slot, &base, &b)
             }
             _ => self.field.result(slot, &a, &b),
         };
-        if slot != Slot::Copy && !places[1..].contains(&places[0]) {
-            let native = self.interpret(slot, places[1] == places[2], elements);
+        if slot != Slot::Copy && !indices[1..].contains(&indices[0]) {
+            let native = self.interpret(slot, indices[1] == indices[2], elements);
             assert_eq!(native, expected, "{slot:?} {elements:x?}");
         }
-        let ended = self.call(slot, &places[..if unary { 2 } else { 3 }]).is_none();
-        let context = || format!("{} {a:x} {b:x} {places:?} {elements:x?}", slot as u32);
+        let ended = self.call(slot, &indices[..if unary { 2 } else { 3 }]).is_none();
+        let context = || format!("{} {a:x} {b:x} {indices:?} {elements:x?}", slot as u32);
         assert_eq!(ended, expected.is_none(), "{}", context());
         let Some(expected) = expected else { return };
-        assert_eq!(self.element(places[0]), expected, "{}", context());
+        assert_eq!(self.element(indices[0]), expected, "{}", context());
         // The next function relies on this, and the value of a Montgomery form does not show it.
-        let result = &self.memory.data(&self.store)[places[0] as usize..][..40];
+        let result = &self.memory.data(&self.store)[indices[0] as usize..][..40];
         let is_reduced =
             result[7] >> 6 == 0 || BigUint::from_bytes_le(&result[8..]) < self.field.prime;
         assert!(is_reduced, "{}", context());
-        for (place, value) in places[1..].iter().zip([&a, &b]) {
-            assert!(*place == places[0] || self.element(*place) == *value, "{}", context());
+        for (index, value) in indices[1..].iter().zip([&a, &b]) {
+            assert!(*index == indices[0] || self.element(*index) == *value, "{}", context());
         }
     }
 }
@@ -257,12 +258,12 @@ fn shifts_and_divisions_by_powers_of_two_are_right_at_every_distance() {
             let by = form(&ours, distance.into(), 0);
             for number in [0, 1, i32::MAX as u32] {
                 let number = form(&ours, number.into(), 0);
-                ours.compare(Slot::Shl, PLACES, [&number, &by]);
+                ours.compare(Slot::Shl, INDICES, [&number, &by]);
             }
             let number = form(&ours, &ours.field.prime - 1234567890123u64, distance);
             let power = form(&ours, BigUint::from(1u8) << distance, distance / 2);
-            ours.compare(Slot::IntDiv, PLACES, [&number, &power]);
-            ours.compare(Slot::Mod, PLACES, [&number, &power]);
+            ours.compare(Slot::IntDiv, INDICES, [&number, &power]);
+            ours.compare(Slot::Mod, INDICES, [&number, &power]);
         }
     }
 }
@@ -270,12 +271,17 @@ fn shifts_and_divisions_by_powers_of_two_are_right_at_every_distance() {
 #[test]
 fn arrays_are_copied_from_the_first_element_on_however_they_overlap() {
     let mut ours = Functions::ours(Curve::Bn254);
-    let (first, before) = (4096, Vec::from_iter((0..10_000u32).map(|at| (at * at / 7) as u8)));
+    let first = 4096;
+    let before = Vec::from_iter((0..10_000u32).map(|at| (at * at / 7) as u8));
     for count in [0, 1, 7, 8, 9, 20, 50, 51, 58, 120] {
         for target in 0..=130 {
-            let (to, from) = (40 * target, 40 * 60);
+            let to = 40 * target;
+            let from = 40 * 60;
             ours.memory.write(&mut ours.store, first, &before).unwrap();
-            ours.call_once(Slot::CopyN, &[first + to, first + from, count].map(|it| it as i32));
+            ours.call_once(
+                Slot::CopyN,
+                &[first + to, first + from, count].map(|number| number as i32),
+            );
             let mut expected = before.clone();
             (0..40 * count).for_each(|at| expected[to + at] = expected[from + at]);
             let after = &ours.memory.data(&ours.store)[first..][..before.len()];
@@ -307,7 +313,8 @@ fn module_with(
     like: Slot,
     exports: &ExportSection,
 ) -> Module {
-    let (mut types, mut functions) = (TypeSection::new(), FunctionSection::new());
+    let mut types = TypeSection::new();
+    let mut functions = FunctionSection::new();
     for index in 0..COUNT {
         let mut new = functions::FUNCTIONS.iter().chain(integers::FUNCTIONS);
         let found = new.find(|(slot, ..)| *slot as u32 == index);
@@ -316,18 +323,22 @@ fn module_with(
         if let Some(Slot::Set | Slot::Scale) = slot {
             parameters[1] = ValType::I64;
         }
-        let answers =
+        let responses =
             [Slot::IsTrue, Slot::ToInt, Slot::EqR, Slot::GtR, Slot::Distance, Slot::Guard]
                 .map(Some);
         functions.function(types.len());
-        types.ty().function(parameters, answers.contains(&slot).then_some(ValType::I32));
+        types.ty().function(parameters, responses.contains(&slot).then_some(ValType::I32));
     }
     for other in others {
         functions.function(like as u32);
         code.function(other);
     }
     let mut memories = MemorySection::new();
-    let (minimum, maximum, memory64, shared, page_size_log2) = (1, None, false, false, None);
+    let minimum = 1;
+    let maximum = None;
+    let memory64 = false;
+    let shared = false;
+    let page_size_log2 = None;
     memories.memory(MemoryType { minimum, maximum, memory64, shared, page_size_log2 });
     let mut module = Module::new();
     module.section(&types).section(&functions).section(&memories).section(exports).section(&code);
@@ -397,7 +408,7 @@ const OPERATORS: [Slot; 25] = [
 /// Compares all operators. The result can have the place of an operand if `aliases` is set.
 fn compare(mut functions: Functions, aliases: bool) {
     let numbers = numbers(&functions.field);
-    let [result, a, b] = PLACES;
+    let [result, a, b] = INDICES;
     let mut count = 0;
     for left in &numbers {
         let forms = functions.field.forms(left);
@@ -482,7 +493,9 @@ impl Operands {
 
     /// Often the sum, the difference or the remainder of the two is next to zero.
     fn pair(&mut self, field: &Field) -> [BigUint; 2] {
-        let (prime, a, b) = (&field.prime, self.number(field), self.number(field));
+        let prime = &field.prime;
+        let a = self.number(field);
+        let b = self.number(field);
         let near = match self.word() % 8 {
             0 => b.clone(),
             1 => prime - &b,
@@ -509,14 +522,14 @@ fn drawn(usually: usize) -> (usize, Operands) {
 fn compare_drawn(mut functions: Functions, aliases: bool) {
     let (count, mut operands) = drawn(2000);
     for _ in 0..count {
-        let forms = operands.pair(&functions.field).map(|it| functions.field.forms(&it));
+        let forms = operands.pair(&functions.field).map(|operand| functions.field.forms(&operand));
         for slot in OPERATORS {
             let [a, b] = forms.each_ref().map(|forms| operands.pick(forms));
             let aliases = aliases || slot == Slot::Eq;
-            let result = if aliases { operands.pick(&PLACES) } else { PLACES[0] };
-            functions.compare(slot, [result, PLACES[1], PLACES[2]], [&a, &b]);
+            let result = if aliases { operands.pick(&INDICES) } else { INDICES[0] };
+            functions.compare(slot, [result, INDICES[1], INDICES[2]], [&a, &b]);
             if aliases && slot != Slot::Pow {
-                functions.compare(slot, [PLACES[0]; 3], [&a, &a]);
+                functions.compare(slot, [INDICES[0]; 3], [&a, &a]);
             }
         }
     }
@@ -569,7 +582,8 @@ fn a_module_of_many_tiny_parts_takes_little_memory_and_stays_as_it_is() {
     let custom = [Module::HEADER.to_vec(), b"\0\x01\0".repeat(100_000)].concat();
     assert!(Parts::read(&custom).unwrap().unwrap().sections.is_empty());
     let mut module = Module::new();
-    let (mut functions, mut code) = (FunctionSection::new(), CodeSection::new());
+    let mut functions = FunctionSection::new();
+    let mut code = CodeSection::new();
     for _ in 0..100_000 {
         functions.function(0);
         // Without variables and instructions.

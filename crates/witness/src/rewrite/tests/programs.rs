@@ -41,10 +41,14 @@ impl Operands {
             }
             _ => match (self.expression(depth - 1), self.pick(&BINARY), self.expression(depth - 1))
             {
-                (left, it @ ("\\" | "%" | "/"), right) => format!("({left} {it} ({right} | 2))"),
+                (left, operator @ ("\\" | "%" | "/"), right) => {
+                    format!("({left} {operator} ({right} | 2))")
+                }
                 // circom computes constants itself, and refuses large distances.
-                (left, it @ ("<<" | ">>"), right) => format!("({left} {it} ({right} + far))"),
-                (left, it, right) => format!("({left} {it} {right})"),
+                (left, operator @ ("<<" | ">>"), right) => {
+                    format!("({left} {operator} ({right} + far))")
+                }
+                (left, operator, right) => format!("({left} {operator} {right})"),
             },
         }
     }
@@ -60,13 +64,14 @@ impl Operands {
 
     /// Calls only functions below `callable`.
     fn statement(&mut self, callable: u64) -> String {
-        let (value, place) = (self.expression(3), self.word() % 4);
+        let value = self.expression(3);
+        let index = self.word() % 4;
         match self.word() % 8 {
             0 | 1 if callable > 0 => format!("wide = f{}(v, far);", self.word() % callable),
-            2 => format!("if ({value}) {{ v[{place}] = wide[{}]; }}", self.word() % 12),
+            2 => format!("if ({value}) {{ v[{index}] = wide[{}]; }}", self.word() % 12),
             3 => format!("log({value});"),
             4 => "wide = v;".into(),
-            _ => format!("v[{place}] = {value};"),
+            _ => format!("v[{index}] = {value};"),
         }
     }
 
@@ -117,7 +122,9 @@ fn compiled(source: &str, options: &[&str]) -> Vec<u8> {
     let help = String::from_utf8(circom(&["--help"]).unwrap().stdout).unwrap();
     let mut words = vec!["c.circom", "--wasm"];
     words.extend(
-        options.iter().filter(|it| !it.is_empty() && help.contains(it.split('=').next().unwrap())),
+        options.iter().filter(|option| {
+            !option.is_empty() && help.contains(option.split('=').next().unwrap())
+        }),
     );
     std::fs::write(folder.path().join("c.circom"), source).unwrap();
     let output = circom(&words).unwrap();
@@ -128,9 +135,11 @@ fn compiled(source: &str, options: &[&str]) -> Vec<u8> {
 #[test]
 #[ignore = "needs circom"]
 fn random_programs_leave_the_same_values_with_circom() {
-    let ((count, mut drawn), mut witnesses) = (drawn(12), [0; 2]);
+    let (count, mut drawn) = drawn(12);
+    let mut witnesses = [0; 2];
     for round in 0..count {
-        let (source, options) = (drawn.program(), OPTIONS.map(|it| it[round % it.len()]));
+        let source = drawn.program();
+        let options = OPTIONS.map(|choices| choices[round % choices.len()]);
         println!("{options:?}\n{source}");
         let pair = Pair::new(&compiled(&source, &options)).sharing().with_narrow();
         let field = Field::new(Curve::Bn254);
@@ -139,14 +148,15 @@ fn random_programs_leave_the_same_values_with_circom() {
                 0 => (drawn.word() % 9).to_string(),
                 _ => drawn.number(&field).to_string(),
             });
-            let (far, at) = (drawn.distance(), drawn.distance());
+            let far = drawn.distance();
+            let at = drawn.distance();
             let run = pair.compare(&format!(r#"{{"a": {a:?}, "far": {far}, "at": {at}}}"#));
             assert!(run.is_rewritten || (far, at) != (0, 0), "right indices need no second run");
             witnesses[usize::from(run.is_rewritten)] += usize::from(run.wires.is_ok());
         }
     }
     println!("witnesses of second and first runs: {witnesses:?}");
-    assert!(witnesses.iter().all(|it| *it > count));
+    assert!(witnesses.iter().all(|found| *found > count));
 }
 
 #[test]

@@ -48,12 +48,12 @@ impl Template<'_> {
     }
 
     /// A variable, whose index may be computed. The last variable is always a small number.
-    fn place(&mut self, depth: u32, temporary: i32) {
+    fn index(&mut self, depth: u32, temporary: i32) {
         match self.below(6) {
             0 => self.variable(ELEMENTS - 1),
-            1 if depth > 0 => self.operation(Slot::And, temporary, |it| {
-                it.expression(depth - 1, temporary + 1);
-                it.constant(2);
+            1 if depth > 0 => self.operation(Slot::And, temporary, |builder| {
+                builder.expression(depth - 1, temporary + 1);
+                builder.constant(2);
             }),
             _ => {
                 let index = self.below(ELEMENTS - 1);
@@ -70,26 +70,28 @@ impl Template<'_> {
                 let index = self.below(ELEMENTS);
                 return self.constant(index);
             }
-            1 | 2 => return self.place(depth, temporary),
+            1 | 2 => return self.index(depth, temporary),
             3 => (Slot::Shr, Some(1)),
             4..8 => (self.drawn.pick(&[Slot::Add, Slot::Sub, Slot::Mul, Slot::Mul]), None),
             _ => (self.drawn.pick(&OPERATORS[1..]), None),
         };
-        let operation = |it: &mut Self, temporary| {
-            it.operation(slot, temporary, |it| {
-                let places = 1..=slot.operands().unwrap() as i32;
-                places.for_each(|place| it.expression(depth - 1, temporary + place));
+        let operation = |builder: &mut Self, temporary| {
+            builder.operation(slot, temporary, |builder| {
+                let indices = 1..=slot.operands().unwrap() as i32;
+                indices.for_each(|position| builder.expression(depth - 1, temporary + position));
             });
         };
         let Some(constant) = constant else { return operation(self, temporary) };
-        self.operation(Slot::And, temporary, |it| {
-            operation(it, temporary + 1);
-            it.constant(constant);
+        self.operation(Slot::And, temporary, |builder| {
+            operation(builder, temporary + 1);
+            builder.constant(constant);
         });
     }
 
     fn statement(&mut self) {
-        let (first, len, depth) = (self.below(20), self.below(20), self.below(4) as u32);
+        let first = self.below(20);
+        let len = self.below(20);
+        let depth = self.below(4) as u32;
         match self.below(12) {
             0 => (first..first + len).for_each(|index| {
                 let constant = if depth == 0 { index } else { self.below(ELEMENTS) };
@@ -104,7 +106,7 @@ impl Template<'_> {
             }
             3 => self.assign_constant(ELEMENTS - 1, first % 5),
             kind => {
-                self.place(1, 0);
+                self.index(1, 0);
                 match kind {
                     // The result is an old temporary, as at the end of a short array.
                     4 => {
@@ -144,19 +146,20 @@ impl Template<'_> {
 fn template(seed: u64, write: impl FnOnce(&mut Template<'_>)) -> Function {
     let mut function = Function::new([(6, ValType::I32)]);
     let drawn = Operands(blake3::Hasher::new().update(&seed.to_le_bytes()).finalize_xof());
-    let mut it = Template { drawn, code: function.instructions() };
-    it.code.i32_const(0).i32_load(after(0)).local_set(VARIABLES);
-    it.code.local_get(VARIABLES).i32_const(40 * ELEMENTS).i32_add().local_set(TEMPORARIES);
-    it.code.i32_const(80 * ELEMENTS).call(RESERVE).drop();
-    write(&mut it);
-    it.code.local_get(0).local_get(COPYING[0]).i32_add().local_get(COPYING[2]).i32_add().end();
+    let mut builder = Template { drawn, code: function.instructions() };
+    builder.code.i32_const(0).i32_load(after(0)).local_set(VARIABLES);
+    builder.code.local_get(VARIABLES).i32_const(40 * ELEMENTS).i32_add().local_set(TEMPORARIES);
+    builder.code.i32_const(80 * ELEMENTS).call(RESERVE).drop();
+    write(&mut builder);
+    builder.code.local_get(0).local_get(COPYING[0]).i32_add().local_get(COPYING[2]).i32_add().end();
     function
 }
 
 /// Elements that are mostly short. They begin with `first`.
 fn elements(drawn: &mut Operands, field: &Field, first: &[i32]) -> Vec<u8> {
-    let signed =
-        |it: i32| (&field.prime + it.max(0) as u32 - it.min(0).unsigned_abs()) % &field.prime;
+    let signed = |number: i32| {
+        (&field.prime + number.max(0) as u32 - number.min(0).unsigned_abs()) % &field.prime
+    };
     let element = |index: i32| match (first.get(index as usize), drawn.word() % 6) {
         (None, 0) => {
             let forms = field.forms(&drawn.number(field));
@@ -176,8 +179,9 @@ fn constants(curve: Curve) -> Constants {
 }
 
 fn original(templates: &[Function], curve: Curve, drawn: &mut Operands) -> Vec<u8> {
-    let (field, mut exports, mut data) =
-        (Field::new(curve), ExportSection::new(), DataSection::new());
+    let field = Field::new(curve);
+    let mut exports = ExportSection::new();
+    let mut data = DataSection::new();
     exports.export("memory", ExportKind::Memory, 0);
     for index in 0..templates.len() as u32 {
         exports.export(&index.to_string(), ExportKind::Func, RESERVE + 1 + index);
@@ -204,28 +208,29 @@ fn modules(templates: &[Function], curve: Curve, drawn: &mut Operands) -> Option
 
 /// Compares the templates on drawn variables and temporaries. Returns their new sizes.
 fn compare(templates: &[Function], curve: Curve, drawn: &mut Operands) -> Vec<usize> {
-    let (field, [original, rewritten]) =
-        (Field::new(curve), modules(templates, curve, drawn).unwrap());
+    let field = Field::new(curve);
+    let [original, rewritten] = modules(templates, curve, drawn).unwrap();
     let mut both = [&original, &rewritten].map(|wasm| Functions::new(wasm, curve));
     assert!(both[0].memory.data(&both[0].store) == both[1].memory.data(&both[1].store));
-    let (mut finished, mut third) = (0, Interpreter::new(&original, constants(curve)));
+    let mut finished = 0;
+    let mut third = Interpreter::new(&original, constants(curve));
     for _ in 0..24 {
         let variables = [(); 2].map(|()| elements(drawn, &field, &[])).concat();
         for index in 0..templates.len() {
-            let [before, after] = both.each_mut().map(|it| {
-                it.memory.write(&mut it.store, STACK as usize, &variables).unwrap();
-                let run = it.functions[index].typed::<i32, i32>(&it.store).unwrap();
-                let result = run.call(&mut it.store, 5).ok()?;
+            let [before, after] = both.each_mut().map(|instance| {
+                instance.memory.write(&mut instance.store, STACK as usize, &variables).unwrap();
+                let run = instance.functions[index].typed::<i32, i32>(&instance.store).unwrap();
+                let result = run.call(&mut instance.store, 5).ok()?;
                 Some((
                     result,
-                    Vec::from_iter((0..2 * ELEMENTS).map(|i| it.element(STACK + 40 * i))),
+                    Vec::from_iter((0..2 * ELEMENTS).map(|i| instance.element(STACK + 40 * i))),
                 ))
             });
             assert_eq!(before, after, "template {index}");
             third.memory[STACK as usize..][..variables.len()].copy_from_slice(&variables);
             let interpreted = third.call(RESERVE + 1 + index as u32, 5).map(|result| {
                 let frame = third.memory[STACK as usize..][..variables.len()].chunks(40);
-                (result, frame.map(|it| field.value(it)).collect())
+                (result, frame.map(|element| field.value(element)).collect())
             });
             assert_eq!(before, interpreted, "template {index}");
             finished += usize::from(before.is_some());
@@ -245,12 +250,12 @@ fn drawn_templates_compute_the_same_when_they_are_rewritten() {
     let (count, mut drawn) = drawn(2);
     for curve in Curve::ALL.into_iter().cycle().take(count) {
         let templates = (0..150).map(|_| {
-            template(drawn.word(), |it| {
-                it.assign_constant(ELEMENTS - 1, 3);
-                it.statement();
-                it.code.loop_(BlockType::Empty);
-                (0..4).for_each(|_| it.statement());
-                it.code.end();
+            template(drawn.word(), |builder| {
+                builder.assign_constant(ELEMENTS - 1, 3);
+                builder.statement();
+                builder.code.loop_(BlockType::Empty);
+                (0..4).for_each(|_| builder.statement());
+                builder.code.end();
             })
         });
         compare(&Vec::from_iter(templates), curve, &mut drawn);
@@ -259,20 +264,20 @@ fn drawn_templates_compute_the_same_when_they_are_rewritten() {
 
 #[test]
 fn arrays_take_little_code_and_instances_share_theirs() {
-    let arrays = template(0, |it| {
-        (0..ELEMENTS).for_each(|index| it.assign_constant(index, index % 7));
-        it.copy_array(0, 9, COPYING);
+    let arrays = template(0, |builder| {
+        (0..ELEMENTS).for_each(|index| builder.assign_constant(index, index % 7));
+        builder.copy_array(0, 9, COPYING);
     });
     let instance = |round| {
-        template(0, |it| {
-            it.assign_constant(0, round);
+        template(0, |builder| {
+            builder.assign_constant(0, round);
             for index in 1..20 {
-                it.variable(index);
-                it.operation(Slot::Add, 0, |it| {
-                    it.variable(index - 1);
-                    it.constant(if index == 5 { round } else { 1 });
+                builder.variable(index);
+                builder.operation(Slot::Add, 0, |builder| {
+                    builder.variable(index - 1);
+                    builder.constant(if index == 5 { round } else { 1 });
                 });
-                it.code.call(Slot::Copy as u32);
+                builder.code.call(Slot::Copy as u32);
             }
         })
     };
@@ -352,21 +357,21 @@ fn sanity_checks_in_the_middle_of_an_expression_are_rewritten() {
 
 #[test]
 fn an_endless_expression_takes_little_stack() {
-    let long = template(0, |it| {
-        it.code.i32_const(0);
-        (0..100_000).for_each(|_| _ = it.code.local_tee(0));
-        it.code.drop();
+    let long = template(0, |builder| {
+        builder.code.i32_const(0);
+        (0..100_000).for_each(|_| _ = builder.code.local_tee(0));
+        builder.code.drop();
     });
     compare(&[long], Curve::Bn254, &mut drawn(1).1);
 }
 
 #[test]
 fn a_result_that_is_shorter_than_its_target_ends_with_old_temporaries() {
-    let returning = template(0, |it| {
-        it.variable(0);
-        it.operation(Slot::Sub, 0, |it| (1..3).for_each(|index| it.variable(index)));
-        it.code.call(Slot::Copy as u32);
-        it.copy_array(0, ELEMENTS - 10 + 2, [0, 4, 1]);
+    let returning = template(0, |builder| {
+        builder.variable(0);
+        builder.operation(Slot::Sub, 0, |builder| (1..3).for_each(|index| builder.variable(index)));
+        builder.code.call(Slot::Copy as u32);
+        builder.copy_array(0, ELEMENTS - 10 + 2, [0, 4, 1]);
     });
     compare(&[returning], Curve::Bn254, &mut drawn(1).1);
 }
@@ -374,10 +379,10 @@ fn a_result_that_is_shorter_than_its_target_ends_with_old_temporaries() {
 /// The numbers with which a rewritten template does not trap, if it gets them as its parameter.
 fn allowed(write: impl FnOnce(&mut Template<'_>)) -> Vec<i32> {
     let [_, wasm] = modules(&[template(0, write)], Curve::Bn254, &mut drawn(1).1).unwrap();
-    let mut it = Functions::new(&wasm, Curve::Bn254);
-    let run = it.functions[0].typed::<i32, i32>(&it.store).unwrap();
+    let mut machine = Functions::new(&wasm, Curve::Bn254);
+    let run = machine.functions[0].typed::<i32, i32>(&machine.store).unwrap();
     let numbers = (-6000..66_000).step_by(4).chain([1, 41, i32::MIN]);
-    numbers.filter(|number| run.call(&mut it.store, *number).is_ok()).collect()
+    numbers.filter(|number| run.call(&mut machine.store, *number).is_ok()).collect()
 }
 
 #[test]
@@ -385,41 +390,45 @@ fn allowed(write: impl FnOnce(&mut Template<'_>)) -> Vec<i32> {
 fn guards_admit_only_whole_elements_and_the_words_of_components() {
     let elements = |first: i32, end: i32| (first..=end - 40).step_by(40).collect::<Vec<_>>();
     let anywhere = |more| [elements(SIGNALS, COMPONENTS - more), elements(STACK, 65_536 - more)];
-    let (variables, signals) = (elements(0, 40 * ELEMENTS), elements(SIGNALS, COMPONENTS));
+    let variables = elements(0, 40 * ELEMENTS);
+    let signals = elements(SIGNALS, COMPONENTS);
     let addresses: [(fn(&mut InstructionSink<'_>), _); 3] = [
         (|code| _ = code.local_get(VARIABLES).i32_add(), variables),
         (|code| _ = code.i32_const(COMPONENTS).i32_load(after(0)).i32_add(), signals),
         (|_| {}, anywhere(0).concat()),
     ];
     for (address, expected) in addresses {
-        let stores = allowed(|it| {
-            address(it.code.local_get(0));
-            it.constant(1);
-            it.code.call(Slot::Copy as u32);
+        let stores = allowed(|builder| {
+            address(builder.code.local_get(0));
+            builder.constant(1);
+            builder.code.call(Slot::Copy as u32);
         });
-        let loads = allowed(|it| {
-            address(it.code.loop_(BlockType::Empty).local_get(0));
-            it.code.call(Slot::IsTrue as u32).drop().end();
+        let loads = allowed(|builder| {
+            address(builder.code.loop_(BlockType::Empty).local_get(0));
+            builder.code.call(Slot::IsTrue as u32).drop().end();
         });
         assert_eq!([&stores, &loads], [&expected; 2]);
     }
     for locals in [[0, 4, 5], [4, 0, 5]] {
-        let copies = allowed(|it| {
-            it.code.local_get(VARIABLES).local_set(4);
-            it.copy_loop(3, locals);
+        let copies = allowed(|builder| {
+            builder.code.local_get(VARIABLES).local_set(4);
+            builder.copy_loop(3, locals);
         });
         assert_eq!(copies, anywhere(80).concat());
     }
     let words = Vec::from_iter((COMPONENTS - 8..CONSTANTS - 8).step_by(4));
-    assert_eq!(allowed(|it| _ = it.code.local_get(0).i32_load(after(8)).drop()), words);
-    assert_eq!(allowed(|it| _ = it.code.local_get(0).i32_const(0).i32_store(after(8))), words);
+    assert_eq!(allowed(|builder| _ = builder.code.local_get(0).i32_load(after(8)).drop()), words);
+    assert_eq!(
+        allowed(|builder| _ = builder.code.local_get(0).i32_const(0).i32_store(after(8))),
+        words
+    );
 }
 
 /// As [`allowed`], in the interpreter.
 fn interpreted(write: impl FnOnce(&mut Template<'_>)) -> Vec<i32> {
     let wasm = original(&[template(0, write)], Curve::Bn254, &mut drawn(1).1);
-    let mut it = Interpreter::new(&wasm, constants(Curve::Bn254));
-    (-6000..66_000).filter(|number| it.call(RESERVE + 1, *number).is_some()).collect()
+    let mut machine = Interpreter::new(&wasm, constants(Curve::Bn254));
+    (-6000..66_000).filter(|number| machine.call(RESERVE + 1, *number).is_some()).collect()
 }
 
 #[test]
@@ -430,37 +439,50 @@ fn the_interpreter_admits_only_whole_elements_and_the_words_of_components() {
     };
     let other = STACK + 40;
     for slot in [Slot::Copy, Slot::Neg] {
-        let stores = interpreted(|it| _ = it.code.local_get(0).i32_const(other).call(slot as u32));
-        let loads = interpreted(|it| _ = it.code.i32_const(other).local_get(0).call(slot as u32));
+        let stores =
+            interpreted(|builder| _ = builder.code.local_get(0).i32_const(other).call(slot as u32));
+        let loads =
+            interpreted(|builder| _ = builder.code.i32_const(other).local_get(0).call(slot as u32));
         for (found, mut expected) in [(stores, elements(STACK, 1)), (loads, elements(CONSTANTS, 1))]
         {
-            expected.retain(|it| slot == Slot::Copy || *it != other);
+            expected.retain(|address| slot == Slot::Copy || *address != other);
             assert_eq!(found, expected);
         }
     }
     for slot in [Slot::IsTrue, Slot::ToInt] {
-        let loads = interpreted(|it| _ = it.code.local_get(0).call(slot as u32).drop());
+        let loads = interpreted(|builder| _ = builder.code.local_get(0).call(slot as u32).drop());
         assert_eq!(loads, elements(CONSTANTS, 1));
     }
     for (locals, rest) in [([0, 4, 5], STACK), ([4, 0, 5], CONSTANTS)] {
-        let copies = interpreted(|it| {
-            it.code.local_get(VARIABLES).local_set(4);
-            it.copy_loop(3, locals);
+        let copies = interpreted(|builder| {
+            builder.code.local_get(VARIABLES).local_set(4);
+            builder.copy_loop(3, locals);
         });
         assert_eq!(copies, elements(rest, 3));
     }
     let words = Vec::from_iter(COMPONENTS - 8..=CONSTANTS - 12);
-    assert_eq!(interpreted(|it| _ = it.code.local_get(0).i32_load(after(8)).drop()), words);
-    assert_eq!(interpreted(|it| _ = it.code.local_get(0).i32_const(0).i32_store(after(8))), words);
-    assert!(interpreted(|it| _ = it.code.local_get(0).i32_load8_u(after(0)).drop()).is_empty());
+    assert_eq!(
+        interpreted(|builder| _ = builder.code.local_get(0).i32_load(after(8)).drop()),
+        words
+    );
+    assert_eq!(
+        interpreted(|builder| _ = builder.code.local_get(0).i32_const(0).i32_store(after(8))),
+        words
+    );
+    assert!(
+        interpreted(|builder| _ = builder.code.local_get(0).i32_load8_u(after(0)).drop())
+            .is_empty()
+    );
 }
 
 #[test]
 fn code_that_would_lack_a_guard_is_not_rewritten() {
     let templates = [
-        template(0, |it| _ = it.code.local_get(0).i32_load8_u(after(0)).drop()),
-        template(0, |it| _ = it.code.local_get(0).local_set(VARIABLES)),
-        template(0, |it| _ = it.code.local_get(TEMPORARIES).local_get(0).call(Slot::Neg as u32)),
+        template(0, |builder| _ = builder.code.local_get(0).i32_load8_u(after(0)).drop()),
+        template(0, |builder| _ = builder.code.local_get(0).local_set(VARIABLES)),
+        template(0, |builder| {
+            _ = builder.code.local_get(TEMPORARIES).local_get(0).call(Slot::Neg as u32)
+        }),
     ];
     for template in templates {
         assert!(modules(&[template], Curve::Bn254, &mut drawn(1).1).is_none());
@@ -469,26 +491,26 @@ fn code_that_would_lack_a_guard_is_not_rewritten() {
 
 #[test]
 fn large_functions_do_not_become_much_harder_to_compile() {
-    fn sum(it: &mut Template<'_>, terms: i32) {
-        it.operation(Slot::Add, terms, |it| {
-            it.variable(1);
-            if terms == 0 { it.variable(2) } else { sum(it, terms - 1) }
+    fn sum(builder: &mut Template<'_>, terms: i32) {
+        builder.operation(Slot::Add, terms, |builder| {
+            builder.variable(1);
+            if terms == 0 { builder.variable(2) } else { sum(builder, terms - 1) }
         });
     }
-    let long = template(0, |it| {
-        it.code.loop_(BlockType::Empty);
+    let long = template(0, |builder| {
+        builder.code.loop_(BlockType::Empty);
         for _ in 0..500 {
-            it.variable(0);
-            sum(it, 30);
-            it.code.call(Slot::Copy as u32);
+            builder.variable(0);
+            sum(builder, 30);
+            builder.code.call(Slot::Copy as u32);
         }
-        it.code.end();
+        builder.code.end();
     });
     let [before, after] = modules(&[long], Curve::Bn254, &mut drawn(1).1).unwrap();
     assert!(after.len() < before.len() * 5 / 4, "{}, {}", before.len(), after.len());
-    let branching = template(0, |it| {
-        (0..1000).for_each(|_| _ = it.code.local_get(0));
-        (0..1000).for_each(|_| _ = it.code.if_(BlockType::Empty).end());
+    let branching = template(0, |builder| {
+        (0..1000).for_each(|_| _ = builder.code.local_get(0));
+        (0..1000).for_each(|_| _ = builder.code.if_(BlockType::Empty).end());
     });
     assert!(modules(&[branching], Curve::Bn254, &mut drawn(1).1).is_none());
 }
@@ -496,8 +518,8 @@ fn large_functions_do_not_become_much_harder_to_compile() {
 #[test]
 fn wires_are_read_from_memory_unless_they_need_arithmetic() {
     let known = |size: i32| {
-        let (mut function, mut exports) =
-            (Function::new([(1, ValType::I32)]), ExportSection::new());
+        let mut function = Function::new([(1, ValType::I32)]);
+        let mut exports = ExportSection::new();
         let mut code = function.instructions();
         code.i32_const(4).local_get(0).i32_const(2).i32_shl().i32_add().i32_load(after(0));
         code.i32_const(size).i32_mul().i32_const(12).i32_add().local_set(1);
@@ -509,11 +531,13 @@ fn wires_are_read_from_memory_unless_they_need_arithmetic() {
         Wires::from_parts(&Parts::read(&wasm).unwrap().unwrap())
     };
     assert!(known(48).is_none());
-    let (wires, field) = (known(40).unwrap(), Field::new(Curve::Bn254));
+    let wires = known(40).unwrap();
+    let field = Field::new(Curve::Bn254);
     for number in numbers(&field) {
         for form in field.forms(&number) {
             // Wire 1 is signal 1.
-            let (memory, mut value) = ([&[0; 8][..], &[1], &[0; 43], &form].concat(), [0; 32]);
+            let memory = [&[0; 8][..], &[1], &[0; 43], &form].concat();
+            let mut value = [0; 32];
             let is_plain = form[7] == 0x80 || form[7] < 0x80 && !field.is_negative(&number);
             let read = wires.read(&memory, 1, &mut value).map(|()| BigUint::from_bytes_le(&value));
             assert_eq!(read, is_plain.then(|| number.clone()));

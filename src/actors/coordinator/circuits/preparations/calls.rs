@@ -18,14 +18,14 @@ pub struct PreparationCall {
     /// The memory that it has for a new job. 0 if it takes none now.
     pub memory_bytes: u64,
     /// The job that it has.
-    pub news: Option<(PreparationJob, PreparationNews)>,
+    pub update: Option<(PreparationJob, PreparationUpdate)>,
 }
 
-pub enum PreparationNews {
+pub enum PreparationUpdate {
     Percent(u8),
     Failed(String),
     /// A piece of the finished points. An empty one only asks how many bytes have arrived.
-    Piece {
+    Chunk {
         digest: Digest,
         offset: u64,
         bytes: Vec<u8>,
@@ -50,21 +50,21 @@ impl CircuitService {
         if leading_term(&self.raft.leadership()).is_none() {
             return Err(self.not_leading());
         }
-        let PreparationCall { worker, session, memory_bytes, news } = call;
-        let is_own = |it: &&Preparation| it.holder() == Some((&worker, session));
+        let PreparationCall { worker, session, memory_bytes, update } = call;
+        let is_own = |preparation: &&Preparation| preparation.holder() == Some((&worker, session));
         let held = self.raft.with_ledger(|ledger| ledger.preparations().find(is_own).cloned());
         let Some(Preparation { job, bytes: total, .. }) = held else {
             let job = self.begin_attempt(worker.clone(), session, memory_bytes).await;
             return Ok(self.reply_to(&worker, job, 0));
         };
         let mut received = 0;
-        match news.filter(|(of, _)| *of == job).map(|(_, news)| news) {
+        match update.filter(|(of, _)| *of == job).map(|(_, update)| update) {
             None => {}
-            Some(PreparationNews::Percent(percent)) => {
+            Some(PreparationUpdate::Percent(percent)) => {
                 self.with_attempt(&job, |attempt| attempt.percent = percent.min(100));
             }
-            Some(PreparationNews::Failed(cause)) => self.fail_attempt(&job, &cause, false).await,
-            Some(PreparationNews::Piece { digest, offset, bytes }) => {
+            Some(PreparationUpdate::Failed(cause)) => self.fail_attempt(&job, &cause, false).await,
+            Some(PreparationUpdate::Chunk { digest, offset, bytes }) => {
                 received = self.receive_points(&job, digest, offset, total, bytes).await?;
             }
         }
@@ -108,7 +108,7 @@ impl CircuitService {
         digest: Digest,
         offset: u64,
         total: u64,
-        piece: Vec<u8>,
+        chunk: Vec<u8>,
     ) -> Result<u64, CircuitError> {
         let (expected, is_received) = self.with_attempt(job, |attempt| {
             attempt.percent = 100;
@@ -120,7 +120,7 @@ impl CircuitService {
         }
         // A file with another head would be kept like an upload (`files/legacy.rs`).
         let head = usize::try_from(offset).ok().and_then(|offset| POINTS_HEAD.get(offset..));
-        if head.unwrap_or_default().iter().zip(&piece).any(|(right, sent)| right != sent) {
+        if head.unwrap_or_default().iter().zip(&chunk).any(|(right, sent)| right != sent) {
             let cause = "the worker's points are wrong: they begin with other sections";
             self.fail_attempt(job, cause, false).await;
             return Ok(0);
@@ -131,9 +131,9 @@ impl CircuitService {
                 return Err(FileError::Size(total));
             }
             if files.received(digest, TenantId::DEFAULT) == 0 {
-                files.make_room_for_upload(total)?;
+                files.make_space_for_upload(total)?;
             }
-            files.receive(BlobId::file(digest), TenantId::DEFAULT, offset, total, &piece)
+            files.receive(BlobId::file(digest), TenantId::DEFAULT, offset, total, &chunk)
         };
         let (cause, is_final) =
             match self.pool.acting_for(owner_of(&job.circuit)).run(write).await? {
@@ -163,14 +163,16 @@ impl CircuitService {
 /// The tenant with the fewest running preparations is next, and then the smallest key.
 fn next_job(ledger: &Ledger, worker: &WorkerId, memory_bytes: u64) -> Option<PreparationJob> {
     let mut running = BTreeMap::<TenantId, usize>::new();
-    for preparation in ledger.preparations().filter(|it| it.holder().is_some()) {
+    for preparation in ledger.preparations().filter(|preparation| preparation.holder().is_some()) {
         *running.entry(preparation.job.circuit.tenant()).or_default() += 1;
     }
-    let fits = |it: &&Preparation| {
-        it.state == PreparationState::Waiting
-            && it.memory_bytes <= memory_bytes
-            && ledger.may_prepare(worker, &it.job.circuit)
+    let fits = |preparation: &&Preparation| {
+        preparation.state == PreparationState::Waiting
+            && preparation.memory_bytes <= memory_bytes
+            && ledger.may_prepare(worker, &preparation.job.circuit)
     };
-    let place = |it: &&Preparation| (running.get(&it.job.circuit.tenant()).copied(), it.bytes);
-    ledger.preparations().filter(fits).min_by_key(place).map(Preparation::next_job)
+    let position = |preparation: &&Preparation| {
+        (running.get(&preparation.job.circuit.tenant()).copied(), preparation.bytes)
+    };
+    ledger.preparations().filter(fits).min_by_key(position).map(Preparation::next_job)
 }

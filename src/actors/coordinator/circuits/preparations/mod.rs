@@ -7,13 +7,13 @@
 //! This file serves users, `calls` serves workers, and `upkeep` checks points and notices losses.
 
 mod calls;
-mod upkeep;
+mod maintenance;
 
-pub use self::calls::{PreparationCall, PreparationNews, PreparationReply};
+pub use self::calls::{PreparationCall, PreparationReply, PreparationUpdate};
 
 use super::views::has_r1cs;
 use super::{CircuitError, CircuitService, UserCircuitView, owner_of};
-use crate::runtime::Party;
+use crate::runtime::QuotaOwner;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -45,7 +45,8 @@ pub(super) struct Attempt {
 
 impl Attempt {
     fn new(job: &PreparationJob) -> Self {
-        let (job, since) = (job.clone(), Instant::now());
+        let job = job.clone();
+        let since = Instant::now();
         Self { job, since, percent: 0, points: None, is_received: false, seen: since }
     }
 }
@@ -76,7 +77,8 @@ impl CircuitService {
         };
         let (key, constraints) = (key.proving_key, key.constraint_digest);
         let job = PreparationJob { circuit: id.clone(), key, constraints, attempt: 0 };
-        let (bytes, memory_bytes) = (cost.bytes, cost.memory_bytes);
+        let bytes = cost.bytes;
+        let memory_bytes = cost.memory_bytes;
         self.propose(command(PreparationCommand::Request { job, bytes, memory_bytes }), id).await
     }
 
@@ -88,7 +90,7 @@ impl CircuitService {
 
     async fn preparable(&self, id: &CircuitId) -> Result<UserCircuitView, CircuitError> {
         self.require_leader().await?;
-        if owner_of(id) == Party::Node {
+        if owner_of(id) == QuotaOwner::Node {
             let reason = format!("circuit {} is built in and cannot be prepared", id.name());
             return Err(CircuitError::Conflict(reason));
         }
@@ -98,12 +100,18 @@ impl CircuitService {
     /// How far the service is with preparing this key of a circuit. `None` if nobody asked for it.
     pub fn preparation(&self, id: &CircuitId, key: Digest) -> Option<PreparationView> {
         let known = self.raft.with_ledger(|ledger| ledger.preparation(id).cloned());
-        let Preparation { job, state, failure, .. } = known.filter(|it| it.job.key == key)?;
+        let Preparation { job, state, failure, .. } =
+            known.filter(|preparation| preparation.job.key == key)?;
         let attempts = self.attempts.lock();
-        let (state, percent) = match (state, attempts.get(id).filter(|it| it.job == job)) {
+        let (state, percent) = match (state, attempts.get(id).filter(|attempt| attempt.job == job))
+        {
             (PreparationState::Waiting, _) => ("waiting", None),
-            (PreparationState::Running { .. }, Some(it)) if it.is_received => ("checking", None),
-            (PreparationState::Running { .. }, it) => ("preparing", it.map(|it| it.percent)),
+            (PreparationState::Running { .. }, Some(attempt)) if attempt.is_received => {
+                ("checking", None)
+            }
+            (PreparationState::Running { .. }, attempt) => {
+                ("preparing", attempt.map(|attempt| attempt.percent))
+            }
             (PreparationState::Ready(_), _) => ("ready", None),
             (PreparationState::Failed, _) => ("failed", None),
         };
@@ -116,15 +124,16 @@ impl CircuitService {
         if let Some(view) = self.preparation(&key.id, key.proving_key) {
             return Some(view);
         }
-        let is_prepared = match self.raft.with_ledger(|it| Some(it.key_report(key)?.is_prepared)) {
-            Some(is_prepared) => is_prepared,
-            None => {
-                let path = self.files.path(&key.proving_key);
-                let pool = self.pool.acting_for(owner_of(&key.id));
-                let cost = pool.run_soon(LOOK_LIMIT, move || points_cost(&path, None)).await;
-                cost.ok()?.ok()?.is_none()
-            }
-        };
+        let is_prepared =
+            match self.raft.with_ledger(|ledger| Some(ledger.key_report(key)?.is_prepared)) {
+                Some(is_prepared) => is_prepared,
+                None => {
+                    let path = self.files.path(&key.proving_key);
+                    let pool = self.pool.acting_for(owner_of(&key.id));
+                    let cost = pool.run_soon(LOOK_LIMIT, move || points_cost(&path, None)).await;
+                    cost.ok()?.ok()?.is_none()
+                }
+            };
         is_prepared.then_some(PreparationView { state: "included", percent: None, failure: None })
     }
 
@@ -147,7 +156,8 @@ impl CircuitService {
         let cause = &cause[..cause.floor_char_boundary(Preparation::CAUSE_BYTES_MAX)];
         let fail = PreparationCommand::Fail { job: job.clone(), cause: cause.into(), is_final };
         if self.take_step(fail).await {
-            let (circuit, attempt) = (&job.circuit, job.attempt);
+            let circuit = &job.circuit;
+            let attempt = job.attempt;
             tracing::warn!(%circuit, attempt, cause, "an attempt to prepare a key has failed");
         }
     }

@@ -19,18 +19,21 @@ pub(crate) enum Home {
 
 /// What a member reports: its bucket's URL, or [`DISKS`].
 pub(super) fn wish(parts: Option<&BucketParts>) -> String {
-    parts.filter(|it| !it.leaves).map_or_else(|| DISKS.to_owned(), |it| it.bucket.url().to_string())
+    parts
+        .filter(|parts| !parts.leaves)
+        .map_or_else(|| DISKS.to_owned(), |parts| parts.bucket.url().to_string())
 }
 
 pub(super) fn current(raft: &RaftService, parts: &BucketParts) -> Home {
     if parts.leaves {
         return Home::Disks("bucket.leave is set".to_owned());
     }
-    let (own, reports) = (wish(Some(parts)), raft.peer_reports());
+    let own = wish(Some(parts));
+    let reports = raft.peer_reports();
     let members = raft.members().into_iter().map(|member| {
-        let reported = reports.get(&member.id).and_then(|it| it.0.facts.files_home.clone());
+        let reported = reports.get(&member.id).and_then(|report| report.0.facts.files_home.clone());
         let wish = if member.id == raft.node() { Some(own.clone()) } else { reported };
-        (member.name, member.standing == MemberRole::Voter, wish)
+        (member.name, member.role == MemberRole::Voter, wish)
     });
     match agreed(&own, &members.collect::<Vec<_>>()) {
         // The ledger must know all blobs first, because one that it does not name is deleted.
@@ -43,7 +46,8 @@ pub(super) fn current(raft: &RaftService, parts: &BucketParts) -> Home {
 
 /// Each member is given with its name, whether it votes, and its wish if that is known.
 fn agreed(own: &str, members: &[(String, bool, Option<String>)]) -> Home {
-    let (mut voters, mut agreeing) = (0, 0);
+    let mut voters = 0;
+    let mut agreeing = 0;
     for (name, is_voter, wish) in members {
         match wish.as_deref() {
             Some(DISKS) => return Home::Disks(format!("{name} has no bucket.url, or leaves it")),
@@ -61,7 +65,8 @@ mod tests {
 
     #[test]
     fn a_majority_must_have_the_bucket_and_no_member_anything_else() {
-        let (ours, other) = (Some("s3://ours"), Some("s3://other"));
+        let ours = Some("s3://ours");
+        let other = Some("s3://other");
         let home = |voters: [Option<&str>; 3], learner: Option<&str>| {
             let all = voters.map(|wish| (true, wish)).into_iter().chain([(false, learner)]);
             let member =

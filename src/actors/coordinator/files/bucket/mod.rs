@@ -83,7 +83,8 @@ impl BucketLink {
         raft.add_facts(move |facts| facts.files_home = Some(wish.clone()));
         let parts = parts?;
         let knowledge = Arc::new(Mutex::new(BucketState::new(parts.is_noted)));
-        let (known, long) = (Arc::clone(&knowledge), parts.round_pause() + ROUND_FAILS_WITHIN);
+        let known = Arc::clone(&knowledge);
+        let long = parts.round_pause() + ROUND_FAILS_WITHIN;
         raft.add_facts(move |facts| {
             let known = known.lock();
             let since = known.down_since;
@@ -184,7 +185,8 @@ impl BucketLink {
     /// begun continues if the result is dropped, so a repeated request finds it done.
     pub(super) async fn keep(&self, digest: Digest) -> Result<(), BucketError> {
         let pin = Arc::new(self.store.pin(digest));
-        let (guard, link) = (self.lock_blob(digest).await, self.clone());
+        let guard = self.lock_blob(digest).await;
+        let link = self.clone();
         let work = async move {
             let _guard = guard;
             link.call(|prefix| link.upload(prefix, pin)).await
@@ -202,7 +204,8 @@ impl BucketLink {
     }
 
     async fn upload(&self, prefix: Prefix, pin: Arc<Pin>) -> Result<(), BucketError> {
-        let (digest, is_marked) = (pin.digest(), self.knowledge().is_marked);
+        let digest = pin.digest();
+        let is_marked = self.knowledge().is_marked;
         if !is_marked && self.stamp(&prefix).await?.is_none() {
             prefix.mark("").await?;
         }
@@ -214,7 +217,7 @@ impl BucketLink {
         let found = prefix.examine(digest).await?;
         // Any other object is replaced, so sending a file again repairs it.
         let is_sound = self.knowledge().is_sound(digest);
-        match found.filter(|it| is_sound && own.is_none_or(|bytes| bytes == it.bytes)) {
+        match found.filter(|size| is_sound && own.is_none_or(|bytes| bytes == size.bytes)) {
             Some(object) => self.knowledge().note_seen(digest, object),
             None => {
                 prefix.upload(pin).await?;

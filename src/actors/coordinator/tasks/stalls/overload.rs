@@ -9,13 +9,13 @@ const EVENTS_MIN: u32 = 3;
 
 /// Events that follow each other closely.
 #[derive(Clone, Copy, Debug, Default)]
-pub(in crate::coordinator::tasks) struct Spell {
+pub(in crate::coordinator::tasks) struct Episode {
     /// The first and the latest.
     span: Option<(Instant, Instant)>,
     events: u32,
 }
 
-impl Spell {
+impl Episode {
     /// The period for the events of all circuits together.
     pub(in crate::coordinator::tasks) fn brief(wait: Duration) -> Duration {
         wait.min(BRIEF)
@@ -72,13 +72,14 @@ mod tests {
     #[test]
     fn a_spell_lasts_from_its_first_period_until_one_without_events() {
         let lasting = |events: &[u32]| {
-            let (mut spell, start) = (Spell::default(), Instant::now());
+            let mut episode = Episode::default();
+            let start = Instant::now();
             let lasts = |second: &u32| {
                 let now = start + SECOND * *second;
                 if events.contains(second) {
-                    spell.note(SECOND * 10, now);
+                    episode.note(SECOND * 10, now);
                 }
-                spell.lasts(SECOND * 10, now)
+                episode.lasts(SECOND * 10, now)
             };
             (0..60).filter(lasts).collect::<Vec<_>>()
         };

@@ -95,8 +95,11 @@ pub(super) struct Leases {
 
 impl Held {
     fn new(Leased { stage, circuit, .. }: &Leased, now: Instant) -> Self {
-        let (circuit, stage) = (circuit.clone(), *stage);
-        let (arrived, began, since) = (now, now, now);
+        let circuit = circuit.clone();
+        let stage = *stage;
+        let arrived = now;
+        let began = now;
+        let since = now;
         Self { circuit, arrived, stage, began, since, wasted: None, is_settled: false }
     }
 
@@ -152,7 +155,7 @@ impl Leases {
     }
 
     /// Why the worker's prover counts as stuck, if it does.
-    pub(super) fn hindrance(&self) -> Option<&'static str> {
+    pub(super) fn blocker(&self) -> Option<&'static str> {
         self.overdue.values().next().copied().or(self.is_clogged.then_some(NO_PROGRESS))
     }
 
@@ -190,14 +193,14 @@ impl Leases {
         now: Instant,
     ) -> Over {
         let is_waiting =
-            |lease: &LeaseName| leases.get(lease).is_some_and(|it| it.stage == Stage::Waiting);
+            |lease: &LeaseName| leases.get(lease).is_some_and(|held| held.stage == Stage::Waiting);
         let moved = self.held.iter().filter(|(lease, _)| !is_waiting(lease));
         let first_moved = moved.map(|(_, held)| held.arrived).min();
         self.unspoken.retain(|lease, _| leases.contains_key(lease) && !holds.contains(lease));
         let is_kept = |lease: &LeaseName| leases.contains_key(lease) && holds.contains(lease);
         let mut over = Over { futile: self.remove_held(is_kept, times), ..Over::default() };
         let advances =
-            |lease: &LeaseName| idle.get(lease).is_some_and(|it| it.still <= times.stall_max);
+            |lease: &LeaseName| idle.get(lease).is_some_and(|idle| idle.still <= times.stall_max);
         self.overdue
             .retain(|lease, why| holds.contains(lease) && (*why == TOO_SLOW || !advances(lease)));
         self.watch_ended(ended, idle, times, now);
@@ -243,7 +246,7 @@ impl Leases {
     /// The leases of `scope` that have not started, or are not seen to advance.
     pub(super) fn stuck<'a>(&'a self, scope: &'a Scope) -> impl Iterator<Item = LeaseName> + 'a {
         let stuck = self.held.iter().filter(move |(_, held)| {
-            let is_idle = |it: &Wasted| it.is_measured || *scope != Scope::Worker;
+            let is_idle = |wasted: &Wasted| wasted.is_measured || *scope != Scope::Worker;
             scope.circuit().is_none_or(|circuit| *circuit == held.circuit)
                 && (held.stage == Stage::Waiting || held.wasted.as_ref().is_some_and(is_idle))
         });
@@ -258,8 +261,9 @@ impl Leases {
     ) -> Vec<(Scope, TaskId)> {
         let gone = self.held.extract_if(.., |lease, _| !is_kept(lease));
         let cut_short = gone.filter(|(_, held)| !held.is_settled);
-        let mut cut_short: Vec<_> =
-            cut_short.filter_map(|((task, _), it)| Some((task, it.circuit, it.wasted?))).collect();
+        let mut cut_short: Vec<_> = cut_short
+            .filter_map(|((task, _), lease)| Some((task, lease.circuit, lease.wasted?)))
+            .collect();
         cut_short.sort_by_key(|(_, _, wasted)| wasted.during.start);
         let add = |(task, circuit, wasted): (TaskId, CircuitId, Wasted)| {
             Some((self.futile.add(circuit, &wasted, times.stall_max)?, task))

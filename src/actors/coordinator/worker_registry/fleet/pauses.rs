@@ -173,8 +173,14 @@ impl Record {
 
     /// Keeps the worker's trial from the circuits that have failed on it.
     fn hold_back_circuits(&mut self) {
-        let until = self.whole.as_ref().and_then(|it| it.paused_until).map(|it| it + HEAD_START);
-        self.circuits.values_mut().for_each(|it| it.paused_until = it.paused_until.max(until));
+        let until = self
+            .whole
+            .as_ref()
+            .and_then(|failures| failures.paused_until)
+            .map(|end| end + HEAD_START);
+        self.circuits
+            .values_mut()
+            .for_each(|failures| failures.paused_until = failures.paused_until.max(until));
     }
 }
 
@@ -199,12 +205,13 @@ impl FailureTracker {
     ) -> bool {
         let record = self.record(worker, session);
         let circuit = scope.circuit().filter(|_| !is_of_machine(reason, scope));
-        let (mut is_of_worker, mut has_begun) = (true, false);
+        let mut is_of_worker = true;
+        let mut has_begun = false;
         if let Some(circuit) = circuit {
             // A circuit that is known to fail tells nothing new, unless it was the worker's trial.
-            let is_news = !record.circuits.contains_key(circuit)
+            let is_notable = !record.circuits.contains_key(circuit)
                 || record.whole.as_ref().is_some_and(|whole| whole.pauses > 0);
-            is_of_worker = is_news && !matches!(scope, Scope::Program(_));
+            is_of_worker = is_notable && !matches!(scope, Scope::Program(_));
             if let Some(pause) = record.of(Some(circuit), now).fail(reason, is_cheap(reason), now) {
                 tracing::warn!(%worker, %circuit, reason, ?pause, "a circuit fails on a worker and is paused there");
                 has_begun = true;
@@ -230,7 +237,8 @@ impl FailureTracker {
         reason: &'static str,
         (now, until): (Instant, Instant),
     ) -> bool {
-        let (record, circuit) = (self.record(worker, session), scope.circuit());
+        let record = self.record(worker, session);
+        let circuit = scope.circuit();
         let failures = record.of(circuit, now);
         let begins = failures.note(reason, now);
         if begins {
@@ -249,7 +257,9 @@ impl FailureTracker {
         let Some(record) = self.0.get_mut(worker) else { return false };
         let of_circuit = scope.circuit().and_then(|circuit| record.circuits.remove(circuit));
         let mut ended = record.whole.take().into_iter().chain(of_circuit);
-        let Some(Failures { count, .. }) = ended.find(|it| it.pauses > 0) else { return false };
+        let Some(Failures { count, .. }) = ended.find(|failures| failures.pauses > 0) else {
+            return false;
+        };
         tracing::info!(%worker, failures = count, "a worker that was paused proves again");
         true
     }
@@ -303,14 +313,15 @@ impl FailureTracker {
         let mut pauses = Vec::new();
         for (worker, record) in &self.0 {
             let pause = |circuit, failures: &Failures| {
-                let (rest, reason) = (failures.rest(now)?, failures.latest);
+                let rest = failures.rest(now)?;
+                let reason = failures.latest;
                 Some(Pause { worker, circuit, failures: failures.count, reason, rest })
             };
             match record.whole.as_ref().and_then(|failures| pause(None, failures)) {
                 Some(whole) => pauses.push(whole),
-                None => {
-                    pauses.extend(record.circuits.iter().filter_map(|(id, it)| pause(Some(id), it)))
-                }
+                None => pauses.extend(
+                    record.circuits.iter().filter_map(|(id, failures)| pause(Some(id), failures)),
+                ),
             }
         }
         pauses
@@ -338,7 +349,8 @@ mod tests {
     #[test]
     fn failures_in_a_row_pause_a_worker_or_a_circuit_for_longer_each_time() {
         for scope in [Scope::Worker, Scope::Circuit(circuit(0))] {
-            let (mut failures, mut now) = (FailureTracker::default(), Instant::now());
+            let mut failures = FailureTracker::default();
+            let mut now = Instant::now();
             let mut pause = PAUSE_MIN;
             for _ in 1..FAILURES_MAX {
                 assert!(!failures.fail(&worker(), SESSION, &scope, "x", now));
@@ -370,7 +382,8 @@ mod tests {
 
     #[test]
     fn any_number_of_failing_programs_leaves_the_worker_to_other_circuits() {
-        let (mut failures, now) = (FailureTracker::default(), Instant::now());
+        let mut failures = FailureTracker::default();
+        let now = Instant::now();
         for number in 0..30 {
             failures.fail(&worker(), SESSION, &Scope::Program(circuit(number % 10)), "x", now);
             assert_eq!(failures.eligibility(&worker(), now), Eligibility::Normal);
@@ -381,7 +394,8 @@ mod tests {
 
     #[test]
     fn a_worker_that_fails_at_everything_is_paused_and_another_circuit_gets_its_trial() {
-        let (mut failures, mut now) = (FailureTracker::default(), Instant::now());
+        let mut failures = FailureTracker::default();
+        let mut now = Instant::now();
         for number in 0..20 {
             failures.fail(&worker(), SESSION, &Scope::Circuit(circuit(number)), "x", now);
             if number + 1 >= FAILURES_MAX {
@@ -402,7 +416,8 @@ mod tests {
     #[test]
     fn what_is_given_back_is_never_paused_for_long_and_still_reported_when_its_trial_begins() {
         for scope in [Scope::Worker, Scope::Circuit(circuit(0))] {
-            let (mut failures, mut now) = (FailureTracker::default(), Instant::now());
+            let mut failures = FailureTracker::default();
+            let mut now = Instant::now();
             for _ in 0..20 {
                 now += PAUSE_MIN;
                 failures.fail(&worker(), SESSION, &scope, GIVEN_BACK, now);
@@ -414,7 +429,8 @@ mod tests {
 
     #[test]
     fn a_new_process_is_on_trial_at_once_and_the_same_one_is_not() {
-        let (mut failures, now) = (FailureTracker::default(), Instant::now());
+        let mut failures = FailureTracker::default();
+        let now = Instant::now();
         for scope in [Scope::Circuit(circuit(0)), Scope::Worker] {
             failures.pause(&worker(), SESSION, &scope, "x", (now, now));
         }

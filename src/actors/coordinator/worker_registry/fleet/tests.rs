@@ -68,7 +68,8 @@ impl World {
 
     fn with_second_worker() -> Self {
         let mut world = Self::with_worker();
-        let (incarnation, held_keys) = (FIRST, Arc::default());
+        let incarnation = FIRST;
+        let held_keys = Arc::default();
         let process = Process {
             incarnation,
             session: 2,
@@ -84,13 +85,17 @@ impl World {
 
     /// What is paused, and why.
     fn pauses(&self) -> Vec<(Option<CircuitId>, &'static str)> {
-        self.fleet.pauses(self.now).iter().map(|it| (it.circuit.cloned(), it.reason)).collect()
+        self.fleet
+            .pauses(self.now)
+            .iter()
+            .map(|pause| (pause.circuit.cloned(), pause.reason))
+            .collect()
     }
 
     /// The worker proves a task until a deadline ends it, after less than any limit.
     fn cut_short(&mut self, number: u128, idle: impl Fn(Duration) -> Option<Idle>) {
         for beats in 0..=4 {
-            self.idle = idle(BEAT * beats).map(|it| (lease(number), it)).into_iter().collect();
+            self.idle = idle(BEAT * beats).map(|idle| (lease(number), idle)).into_iter().collect();
             self.holding(&[lease(number)], &[]);
             self.now += BEAT;
         }
@@ -114,7 +119,8 @@ impl World {
 
     /// Lets time pass. Returns what the fleet wanted meanwhile.
     fn pass(&mut self, time: Duration, there: &[Life]) -> Vec<Action<u64>> {
-        let (until, there) = (self.now + time, there.iter().cloned().collect());
+        let until = self.now + time;
+        let there = there.iter().cloned().collect();
         let mut actions = Vec::new();
         while self.now < until {
             self.now = (self.now + TIMES.liveness_tick()).min(until);
@@ -127,7 +133,7 @@ impl World {
         &mut self,
         leases: &[LeaseName],
         holds: &[LeaseName],
-    ) -> Result<(WorkerStanding, Vec<Action<u64>>), WorkerError> {
+    ) -> Result<(WorkerStatus, Vec<Action<u64>>), WorkerError> {
         self.heartbeat_with(leases, &[], holds)
     }
 
@@ -136,7 +142,7 @@ impl World {
         &mut self,
         proving: &[LeaseName],
         waiting: &[LeaseName],
-    ) -> (WorkerStanding, Vec<Action<u64>>) {
+    ) -> (WorkerStatus, Vec<Action<u64>>) {
         self.heartbeat_with(proving, waiting, &[proving, waiting].concat()).unwrap()
     }
 
@@ -145,7 +151,7 @@ impl World {
         proving: &[LeaseName],
         waiting: &[LeaseName],
         holds: &[LeaseName],
-    ) -> Result<(WorkerStanding, Vec<Action<u64>>), WorkerError> {
+    ) -> Result<(WorkerStatus, Vec<Action<u64>>), WorkerError> {
         let proving = proving.iter().map(|lease| (*lease, Stage::Proving));
         let leases = proving.chain(waiting.iter().map(|lease| (*lease, Stage::Waiting)));
         let leased = |stage| Leased { stage, circuit: circuit(), usual: Some(USUAL) };
@@ -231,13 +237,13 @@ fn a_lease_that_stands_still_ends_and_one_that_advances_never_does() {
             .collect();
         world.heartbeat_with(&all[..1], waiting, &all).unwrap()
     };
-    let active = (WorkerStanding::Active, vec![]);
+    let active = (WorkerStatus::Active, vec![]);
     assert_eq!(beat(Duration::ZERO, STALL_MAX * 9, &all[1..]), active, "it waited for a leader");
     assert_eq!(beat(TIMES.attempt_max * 1_000, STALL_MAX, &all[1..]), active);
     let expire = Action::Expire(TERM, worker(), vec![lease(2)]);
-    let paused = (WorkerStanding::Paused, vec![Action::FleetChanged, expire]);
+    let paused = (WorkerStatus::Paused, vec![Action::FleetChanged, expire]);
     assert_eq!(beat(LEASE, STALL_MAX + LEASE, &all[1..]), paused);
-    assert_eq!(beat(LEASE / 2, STALL_MAX * 2, &all[2..]).0, WorkerStanding::Paused);
+    assert_eq!(beat(LEASE / 2, STALL_MAX * 2, &all[2..]).0, WorkerStatus::Paused);
     assert_eq!(beat(LEASE, Duration::ZERO, &all[2..]), active, "its disk is back");
 }
 
@@ -249,22 +255,22 @@ fn a_worker_that_loses_order_after_order_is_paused() {
         world.now += LEASE * 2;
         world.heartbeat(&[lease(number)], &[]).unwrap().0
     });
-    assert_eq!(standings, [WorkerStanding::Active, WorkerStanding::Active, WorkerStanding::Paused]);
+    assert_eq!(standings, [WorkerStatus::Active, WorkerStatus::Active, WorkerStatus::Paused]);
 }
 
 #[test]
 fn a_worker_that_holds_a_task_for_too_long_loses_it_and_is_paused_until_it_lets_go() {
     let mut world = World::with_worker();
-    assert_eq!(world.heartbeat(&[lease(1)], &[lease(1)]), Ok((WorkerStanding::Active, vec![])));
+    assert_eq!(world.heartbeat(&[lease(1)], &[lease(1)]), Ok((WorkerStatus::Active, vec![])));
     world.now += TIMES.attempt_max + Duration::from_millis(1);
     let expire = Action::Expire(TERM, worker(), vec![lease(1)]);
-    let paused = Ok((WorkerStanding::Paused, vec![Action::FleetChanged, expire]));
+    let paused = Ok((WorkerStatus::Paused, vec![Action::FleetChanged, expire]));
     assert_eq!(world.heartbeat(&[lease(1)], &[lease(1)]), paused);
     assert_eq!(world.fleet.members(world.now), []);
-    assert_eq!(world.heartbeat(&[], &[lease(1)]), Ok((WorkerStanding::Paused, vec![])));
+    assert_eq!(world.heartbeat(&[], &[lease(1)]), Ok((WorkerStatus::Paused, vec![])));
     assert_eq!(world.pauses(), [(None, "attempt_too_long")]);
     world.now += LEASE;
-    assert_eq!(world.heartbeat(&[], &[]), Ok((WorkerStanding::Active, vec![])));
+    assert_eq!(world.heartbeat(&[], &[]), Ok((WorkerStatus::Active, vec![])));
     assert!(world.fleet.members(world.now).first().unwrap().is_on_trial);
 }
 
@@ -272,7 +278,7 @@ fn a_worker_that_holds_a_task_for_too_long_loses_it_and_is_paused_until_it_lets_
 fn waiting_for_files_and_behind_earlier_proofs_takes_no_time_of_an_attempt() {
     let mut world = World::with_worker();
     let leases: Vec<LeaseName> = (0..100).map(lease).collect();
-    let well = (WorkerStanding::Active, vec![]);
+    let well = (WorkerStatus::Active, vec![]);
     assert_eq!(world.holding(&[], &leases), well);
     world.now += START_TIME_MAX;
     assert_eq!(world.holding(&[], &leases), well);
@@ -294,7 +300,7 @@ fn a_task_that_never_starts_is_taken_back_although_its_worker_proves_later_ones(
     }
     world.now += Duration::from_millis(1);
     let expire = Action::Expire(TERM, worker(), vec![lease(0)]);
-    let paused = (WorkerStanding::Paused, vec![Action::FleetChanged, expire]);
+    let paused = (WorkerStatus::Paused, vec![Action::FleetChanged, expire]);
     assert_eq!(world.holding(&[], &[lease(0)]), paused);
 }
 
@@ -317,14 +323,14 @@ fn a_worker_that_cannot_let_go_of_an_ended_task_is_paused_and_loses_those_behind
         world.heartbeat_with(&[], &[lease(2)], &[lease(1), lease(2)]).unwrap()
     };
     let revoke = Action::Revoke(1, lease(1));
-    assert_eq!(beat(LEASE * 2), (WorkerStanding::Active, vec![revoke.clone()]), "it is told first");
-    assert_eq!(beat(LEASE).0, WorkerStanding::Active);
+    assert_eq!(beat(LEASE * 2), (WorkerStatus::Active, vec![revoke.clone()]), "it is told first");
+    assert_eq!(beat(LEASE).0, WorkerStatus::Active);
     let actions = vec![Action::FleetChanged, revoke, Action::Move(worker(), vec![lease(2)])];
-    assert_eq!(beat(LEASE + BEAT), (WorkerStanding::Paused, actions));
-    assert_eq!(beat(START_TIME_MAX).0, WorkerStanding::Paused);
+    assert_eq!(beat(LEASE + BEAT), (WorkerStatus::Paused, actions));
+    assert_eq!(beat(START_TIME_MAX).0, WorkerStatus::Paused);
     world.ended.clear();
     world.now += LEASE;
-    assert_eq!(world.holding(&[], &[]).0, WorkerStanding::Active);
+    assert_eq!(world.holding(&[], &[]).0, WorkerStatus::Active);
 }
 
 #[test]
@@ -332,10 +338,10 @@ fn an_ended_task_may_keep_a_worker_busy_only_for_a_time() {
     for (idle, limit) in [(Some(Idle::default()), START_TIME_MAX), (None, STALL_MAX)] {
         let mut world = World::with_worker();
         world.ended.insert(lease(1));
-        world.idle = idle.map(|it| (lease(1), it)).into_iter().collect();
+        world.idle = idle.map(|idle| (lease(1), idle)).into_iter().collect();
         let standings = [Duration::ZERO, limit, BEAT].map(|after| {
             world.now += after;
-            world.heartbeat(&[], &[lease(1)]).unwrap().0 == WorkerStanding::Paused
+            world.heartbeat(&[], &[lease(1)]).unwrap().0 == WorkerStatus::Paused
         });
         assert_eq!(standings, [false, false, true]);
     }
@@ -344,10 +350,14 @@ fn an_ended_task_may_keep_a_worker_busy_only_for_a_time() {
 #[test]
 fn leases_that_end_before_their_limit_add_up_to_a_pause_of_the_worker_or_of_its_program() {
     type Report = fn(Duration) -> Option<Idle>;
-    let cases: [(Report, _); 3] =
-        [(|it| Some(still(it)), None), (|it| Some(starved(it)), None), (|_| None, Some(circuit()))];
+    let cases: [(Report, _); 3] = [
+        (|time| Some(still(time)), None),
+        (|time| Some(starved(time)), None),
+        (|_| None, Some(circuit())),
+    ];
     for (idle, paused) in cases {
-        let (mut world, mut alone) = (World::with_second_worker(), World::with_worker());
+        let mut world = World::with_second_worker();
+        let mut alone = World::with_worker();
         for number in 1..=3 {
             assert_eq!(world.pauses(), []);
             world.cut_short(number, idle);
@@ -375,8 +385,9 @@ fn leases_that_are_cut_short_do_not_add_up_if_they_advance_or_others_are_proved(
 fn a_task_that_starves_or_is_far_too_slow_moves_only_if_another_worker_can_take_it() {
     for (idle, time) in [(starved(STALL_MAX + BEAT), BEAT), (Idle::default(), USUAL * SLOWNESS_MAX)]
     {
-        let (mut world, mut alone) = (World::with_second_worker(), World::with_worker());
-        let active = (WorkerStanding::Active, vec![]);
+        let mut world = World::with_second_worker();
+        let mut alone = World::with_worker();
+        let active = (WorkerStatus::Active, vec![]);
         for world in [&mut world, &mut alone] {
             world.idle = [(lease(1), starved(STALL_MAX)), (lease(2), Idle::default())].into();
             assert_eq!(world.holding(&[lease(1)], &[lease(2)]), active);
@@ -387,10 +398,10 @@ fn a_task_that_starves_or_is_far_too_slow_moves_only_if_another_worker_can_take_
         }
         assert_eq!(alone.holding(&[lease(1)], &[lease(2)]), active);
         let moved = vec![Action::FleetChanged, Action::Move(worker(), vec![lease(1), lease(2)])];
-        assert_eq!(world.holding(&[lease(1)], &[lease(2)]), (WorkerStanding::Paused, moved));
+        assert_eq!(world.holding(&[lease(1)], &[lease(2)]), (WorkerStatus::Paused, moved));
         world.now += START_TIME_MAX;
         let goes_on = world.heartbeat(&[], &[lease(1)]);
-        assert_eq!(goes_on.unwrap().0, WorkerStanding::Paused, "it is still busy");
+        assert_eq!(goes_on.unwrap().0, WorkerStatus::Paused, "it is still busy");
         assert_eq!(world.pauses(), [(None, "too_slow")]);
     }
 }
@@ -409,13 +420,14 @@ fn a_starved_worker_relieves_no_other() {
     };
     world.fleet.heartbeat(second, &Recorded::default(), &|_, _| true, world.now).unwrap();
     world.idle = [(lease(1), starved(STALL_MAX * 9))].into();
-    assert_eq!(world.holding(&[lease(1)], &[]), (WorkerStanding::Active, vec![]));
+    assert_eq!(world.holding(&[lease(1)], &[]), (WorkerStatus::Active, vec![]));
 }
 
 #[test]
 fn a_failing_circuit_is_paused_on_its_worker_which_stays_in_the_fleet() {
     let mut world = World::with_worker();
-    let (scope, ended) = (Scope::Circuit(circuit()), Ended::Badly("x"));
+    let scope = Scope::Circuit(circuit());
+    let ended = Ended::Badly("x");
     let actions =
         [(); 3].map(|()| world.fleet.attempt_ended(&worker(), 1, &scope, ended, world.now));
     assert_eq!(actions, [vec![], vec![], vec![Action::FleetChanged]]);
@@ -452,7 +464,7 @@ fn a_draining_worker_gives_tasks_back_without_blame() {
         let ended = Ended::Badly(GIVEN_BACK);
         assert_eq!(world.fleet.attempt_ended(&worker(), 1, &Scope::Worker, ended, world.now), []);
     }
-    assert_eq!(world.heartbeat(&[], &[]), Ok((WorkerStanding::Draining, vec![])));
+    assert_eq!(world.heartbeat(&[], &[]), Ok((WorkerStatus::Draining, vec![])));
 }
 
 #[test]

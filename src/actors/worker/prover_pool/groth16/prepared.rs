@@ -1,7 +1,7 @@
 //! Prepared points on a worker: making them beside proofs, and proving with them. Neither may make
 //! a task fail, so the original key always remains as a way out.
 
-use super::super::{Made, Prove};
+use super::super::{ProofOutput, Prove};
 use super::{Groth16Prover, confirm, stopped};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
@@ -104,7 +104,7 @@ impl Groth16Prover {
         points: Digest,
         shortcuts: Shortcuts,
         started: &dyn Fn(),
-    ) -> Result<Made, FailureCause> {
+    ) -> Result<ProofOutput, FailureCause> {
         if self.points.is_avoided(points) {
             return self.prove(request, original, programs, shortcuts, started);
         }
@@ -131,7 +131,8 @@ impl Groth16Prover {
         // Tasks that begin meanwhile must not evict the original key again.
         self.points.note(points, Some(PointsHistory::Failed(Instant::now(), before)));
         let made = self.prove(request, original, programs, shortcuts, started);
-        let (circuit, message) = (&request.circuit, cause.message());
+        let circuit = &request.circuit;
+        let message = cause.message();
         match &made {
             Err(again) if again.kind == cause.kind => self.points.note(points, past),
             _ => {
@@ -150,8 +151,10 @@ impl Groth16Prover {
     ) -> Result<Vec<u8>, String> {
         let _turn = self.points.turn.lock();
         let said = |cause: FailureCause| cause.message().to_owned();
-        let (key, constraints) = (job.key, job.r1cs());
-        let (witness, external) = (WitnessSource::Supplied, Default::default());
+        let key = job.key;
+        let constraints = job.r1cs();
+        let witness = WitnessSource::Supplied;
+        let external = Default::default();
         let def = CircuitDef { key, witness, constraints, symbols: None, points: None, external };
         // This counts as a load, so that no proof fetches the same files meanwhile.
         let ticket = self.resources.ticket();
@@ -159,7 +162,8 @@ impl Groth16Prover {
         let files: Vec<_> = def.files().chain([key]).collect();
         let pins = self.disk.files(&files, &ticket).map_err(said)?;
         let path = |file| self.disk.store.path(&file);
-        let (key, r1cs) = (path(key), constraints.map(path));
+        let key = path(key);
+        let r1cs = constraints.map(path);
         let size = r1cs.as_ref().map(|path| path.metadata().map_or(0, |about| about.len()));
         let cost = points_cost(&key, size).map_err(|refusal| refusal.reason)?;
         let bytes = cost.ok_or("the key is prepared already")?.memory_bytes;
@@ -209,9 +213,11 @@ mod tests {
     }
 
     fn request(job: &PreparationJob, witness: &str) -> Prove {
-        let (constraints, inputs) = (job.constraints, fixture(witness));
+        let constraints = job.constraints;
+        let inputs = fixture(witness);
         let input = UserInput { constraints, generator: None, symbols: None, inputs };
-        let (circuit, input) = (job.circuit.clone(), CircuitInput::User(input));
+        let circuit = job.circuit.clone();
+        let input = CircuitInput::User(input);
         Prove {
             circuit,
             proving_key: job.key,

@@ -1,7 +1,7 @@
 //! Proofs with the operator's programs, and whose fault it is if one fails.
 
 use super::super::progress::{self, Phase};
-use super::super::{Hints, Made, Prove};
+use super::super::{Hints, ProofOutput, Prove};
 use super::{Groth16Prover, definition};
 use zkpnet_ledger::{FailureCause, FailureKind};
 use zkpnet_proof::circom::{Fault, ProgramError, Programs, Step};
@@ -29,7 +29,7 @@ impl Groth16Prover {
         &self,
         request: &Prove,
         started: &dyn Fn(),
-    ) -> Result<Made, FailureCause> {
+    ) -> Result<ProofOutput, FailureCause> {
         let def = definition(request)?;
         let programs = self.installed.programs_for(&request.circuit, &def);
         let has_programs = programs.witness.is_some() || programs.prover.is_some();
@@ -54,7 +54,7 @@ impl Groth16Prover {
         programs: Programs<'_>,
         Hints { points, shortcuts }: Hints,
         started: &dyn Fn(),
-    ) -> Result<Made, FailureCause> {
+    ) -> Result<ProofOutput, FailureCause> {
         let built_in = Programs { prover: None, ..programs };
         let prove_here = || match points {
             Some(points) => {

@@ -22,15 +22,15 @@ fn filters() -> Vec<TaskFilter> {
     ]
 }
 
-fn place() -> impl Strategy<Value = ListPlace> {
+fn position() -> impl Strategy<Value = ListPosition> {
     (prop::option::of(1..i64::MAX), any::<u64>())
-        .prop_map(|(epoch, sequence)| ListPlace { epoch, sequence: Some(sequence) })
+        .prop_map(|(epoch, sequence)| ListPosition { epoch, sequence: Some(sequence) })
 }
 
 proptest! {
     #[test]
     fn a_cursor_is_good_for_its_own_filters_only(
-        before in place(),
+        before in position(),
         own in 0_usize..4,
         other in 0_usize..4,
     ) {
@@ -41,13 +41,13 @@ proptest! {
 
     #[test]
     fn a_changed_character_is_noticed(
-        before in place(),
-        place in 0_usize..34,
+        before in position(),
+        position in 0_usize..34,
         to in "[A-Za-z0-9_-]",
     ) {
         let text = encode(before, &TaskFilter::default());
         let mut changed = text.clone();
-        changed.replace_range(place..=place, &to);
+        changed.replace_range(position..=position, &to);
         prop_assume!(changed != text);
         prop_assert_eq!(decode(&changed, &TaskFilter::default()), Err(CursorError));
     }
@@ -60,7 +60,7 @@ proptest! {
 
 #[test]
 fn a_cut_or_padded_cursor_is_refused() {
-    let text = encode(ListPlace { epoch: None, sequence: Some(7) }, &TaskFilter::default());
+    let text = encode(ListPosition { epoch: None, sequence: Some(7) }, &TaskFilter::default());
     assert!(decode(&text[..text.len() - 1], &TaskFilter::default()).is_err());
     assert!(decode(&format!("{text}="), &TaskFilter::default()).is_err());
     assert!(decode("", &TaskFilter::default()).is_err());

@@ -5,7 +5,8 @@ use actix_web::test::TestRequest;
 use zkpnet_ledger::{KeyRole, TenantId, UnixMillis};
 
 fn asked(request: &HttpRequest) -> Result<ListTasks, Problem> {
-    let (tenant, role) = (TenantId::DEFAULT, KeyRole::Read);
+    let tenant = TenantId::DEFAULT;
+    let role = KeyRole::Read;
     let caller =
         Caller { tenant, role, key: None, login: None, is_identified: false, is_operator: false };
     Ok(list_request(request, &caller)?.0)

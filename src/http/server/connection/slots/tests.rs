@@ -18,10 +18,10 @@ use tokio::net::{TcpListener, TcpStream};
 use zkpnet_base::tls::{CertRole, DevelopmentCertificates, TlsFiles, TlsMaterial};
 
 /// Returns a client and the server's end of its connection.
-async fn pair(places: &Rc<ConnectionSlots>) -> (TcpStream, LimitedStream) {
+async fn pair(slots: &Rc<ConnectionSlots>) -> (TcpStream, LimitedStream) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
-    (client, LimitedStream::new(listener.accept().await.unwrap().0, places))
+    (client, LimitedStream::new(listener.accept().await.unwrap().0, slots))
 }
 
 /// Writes until the client would have to read.
@@ -33,11 +33,11 @@ async fn write_until_stuck(server: &mut LimitedStream) {
 
 #[actix_rt::test]
 async fn a_client_that_takes_no_answer_is_given_up_and_one_that_takes_some_is_not() {
-    let places = Rc::new(ConnectionSlots::new(8));
-    let (mut client, mut server) = pair(&places).await;
+    let slots = Rc::new(ConnectionSlots::new(8));
+    let (mut client, mut server) = pair(&slots).await;
     write_until_stuck(&mut server).await;
     let began = Instant::now();
-    places.close_overdue(began + UNREAD_LIMIT - Duration::from_secs(1));
+    slots.close_overdue(began + UNREAD_LIMIT - Duration::from_secs(1));
     // The client reads everything that the operating system has buffered, so that the server
     // can write again.
     let mut bytes = vec![0; 1 << 20];
@@ -49,18 +49,18 @@ async fn a_client_that_takes_no_answer_is_given_up_and_one_that_takes_some_is_no
         }
     }
     write_until_stuck(&mut server).await;
-    places.close_overdue(began + UNREAD_LIMIT);
+    slots.close_overdue(began + UNREAD_LIMIT);
     assert!(!server.connection().is_closed.get(), "its time begins anew with each byte");
-    places.close_overdue(Instant::now() + UNREAD_LIMIT);
+    slots.close_overdue(Instant::now() + UNREAD_LIMIT);
     let written = server.write_all(&bytes).await;
     assert_eq!(written.unwrap_err().kind(), ErrorKind::TimedOut);
 }
 
 #[actix_rt::test]
 async fn a_stream_of_events_ends_when_its_client_leaves_and_a_download_does_not() {
-    let places = Rc::new(ConnectionSlots::new(8));
+    let slots = Rc::new(ConnectionSlots::new(8));
     for (kind, expected) in [(EVENT_STREAM, Some(None)), ("application/octet-stream", None)] {
-        let (client, mut server) = pair(&places).await;
+        let (client, mut server) = pair(&slots).await;
         let connection = server.connection();
         connection.begin(TestRequest::get().to_request().head());
         let response = HttpResponse::Ok().content_type(kind).finish();
@@ -76,27 +76,27 @@ async fn a_stream_of_events_ends_when_its_client_leaves_and_a_download_does_not(
             if server.connection().is_client_done.get() { Poll::Ready(()) } else { Poll::Pending }
         })
         .await;
-        assert_eq!(next().map(|piece| piece.map(drop)), expected, "{kind}");
+        assert_eq!(next().map(|chunk| chunk.map(drop)), expected, "{kind}");
     }
 }
 
 #[actix_rt::test]
 async fn half_a_request_is_closed_soon_and_an_unused_connection_after_the_keep_alive_time() {
-    let places = Rc::new(ConnectionSlots::new(8));
-    let (mut slow, mut slow_server) = pair(&places).await;
+    let slots = Rc::new(ConnectionSlots::new(8));
+    let (mut slow, mut slow_server) = pair(&slots).await;
     let opened = Instant::now();
-    let (_idle, idle_server) = pair(&places).await;
+    let (_idle, idle_server) = pair(&slots).await;
     slow.write_all(b"GET / HTTP/1.1\r\nHost:").await.unwrap();
     let mut bytes = [0; 64];
     assert_eq!(slow_server.read(&mut bytes).await.unwrap(), 21);
-    places.close_overdue(opened + crate::server::KEEP_ALIVE);
+    slots.close_overdue(opened + crate::server::KEEP_ALIVE);
     assert!(slow_server.connection().is_closed.get() && !idle_server.connection().is_closed.get());
     assert_eq!(slow_server.read(&mut bytes).await.unwrap(), 0);
-    assert_eq!(places.ordinary.open.get(), 1);
-    places.close_overdue(Instant::now() + UNUSED_LIMIT);
+    assert_eq!(slots.ordinary.open.get(), 1);
+    slots.close_overdue(Instant::now() + UNUSED_LIMIT);
     assert!(idle_server.connection().is_closed.get());
     drop((slow_server, idle_server));
-    assert_eq!((places.ordinary.open.get(), places.ordinary.waiting.borrow().len()), (0, 0));
+    assert_eq!((slots.ordinary.open.get(), slots.ordinary.waiting.borrow().len()), (0, 0));
 }
 
 #[actix_rt::test]
@@ -104,37 +104,38 @@ async fn a_tls_handshake_that_does_not_end_is_given_up() {
     let folder = tempfile::tempdir().unwrap();
     let authority = DevelopmentCertificates::new().unwrap();
     let pair = authority.issue(CertRole::Gateway, &["localhost".to_owned()]).unwrap();
-    let (cert, key) = (folder.path().join("cert.pem"), folder.path().join("key.pem"));
+    let cert = folder.path().join("cert.pem");
+    let key = folder.path().join("key.pem");
     std::fs::write(&cert, pair.certificate).unwrap();
     std::fs::write(&key, pair.key.as_bytes()).unwrap();
     let tls = TlsMaterial::open(TlsFiles { cert, key, ca: None }).unwrap();
 
-    let places = Rc::new(ConnectionSlots::new(8));
+    let slots = Rc::new(ConnectionSlots::new(8));
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let _silent = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
     let io = listener.accept().await.unwrap().0;
     let closing = async {
-        assert_eq!(places.ordinary.open.get(), 1, "it has a slot from the beginning");
-        places.close_overdue(Instant::now() + REST_LIMIT);
+        assert_eq!(slots.ordinary.open.get(), 1, "it has a slot from the beginning");
+        slots.close_overdue(Instant::now() + REST_LIMIT);
     };
-    let (secured, ()) = tokio::join!(LimitedStream::secured(io, &places, tls), closing);
+    let (secured, ()) = tokio::join!(LimitedStream::secured(io, &slots, tls), closing);
     assert_eq!(secured.err().unwrap().kind(), ErrorKind::TimedOut);
-    assert_eq!((places.ordinary.open.get(), places.ordinary.waiting.borrow().len()), (0, 0));
+    assert_eq!((slots.ordinary.open.get(), slots.ordinary.waiting.borrow().len()), (0, 0));
 }
 
 #[actix_rt::test]
 async fn a_place_for_health_checks_never_becomes_an_ordinary_one() {
-    let places = Rc::new(ConnectionSlots::new(32));
+    let slots = Rc::new(ConnectionSlots::new(32));
     let mut there = Vec::new();
     for i in 0..100 {
-        let (client, server) = pair(&places).await;
+        let (client, server) = pair(&slots).await;
         let connection = server.connection();
         assert_eq!(connection.is_for_probes, i >= 30, "connection {i}");
         if !connection.is_for_probes {
             // A request is in progress.
-            places.wait_no_more(&connection);
+            slots.wait_no_more(&connection);
         }
         there.push((client, server));
     }
-    assert_eq!((places.ordinary.open.get(), places.for_probes.open.get()), (30, 2));
+    assert_eq!((slots.ordinary.open.get(), slots.for_probes.open.get()), (30, 2));
 }

@@ -34,13 +34,14 @@ fn the_first_of_the_list_founds_without_waiting_and_a_later_one_only_when_the_ea
 fn nobody_founds_a_second_cluster_beside_one_that_is_there() {
     let all = members(&["c-1", "c-2", "c-3"]);
     let cluster = Some(ClusterId::default());
-    let answers = Responses::from([(NodeId(3), report(true, cluster))]);
-    assert!(!is_turn(NodeId(1), &all, &answers));
+    let responses = Responses::from([(NodeId(3), report(true, cluster))]);
+    assert!(!is_turn(NodeId(1), &all, &responses));
 }
 
 #[test]
 fn a_peer_with_another_list_is_told_of_once() {
-    let (own, other) = (list(&["c-1", "c-2"]).digest(), list(&["c-1", "c-3"]).digest());
+    let own = list(&["c-1", "c-2"]).digest();
+    let other = list(&["c-1", "c-3"]).digest();
     let mut lists = OtherLists::default();
     assert!(!lists.tell("c-2", own, own));
     assert!(!lists.tell("c-2", own, None), "who joined has no list");

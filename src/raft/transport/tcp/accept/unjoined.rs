@@ -7,7 +7,7 @@
 
 use super::super::Shared;
 use super::super::frames::{self, Failure, ToAcceptor, WireError};
-use super::super::handshake::{self, Claim, HandshakeError, Hello, Purpose, Welcome};
+use super::super::handshake::{self, HandshakeError, Hello, PeerClaim, Purpose, Welcome};
 use super::super::lane::HANDSHAKE_TIME_LIMIT;
 use super::super::refusal::Refusal;
 use super::{cannot_accept, encode_reply, secure};
@@ -48,7 +48,7 @@ pub(in crate::transport::tcp) fn wait(
             let next = next_connection(&listener, |error| cannot_accept(&port.shared, error));
             tokio::select! {
                 Ok(assignment) = async {
-                    assigned.wait_for(Option::is_some).await.map(|it| it.clone())
+                    assigned.wait_for(Option::is_some).await.map(|value| value.clone())
                 } => {
                     if let Some(assignment) = assignment {
                         // A peer in the middle of a handshake still receives the reason why it is
@@ -134,7 +134,7 @@ impl UnjoinedPort {
     }
 
     fn validate(&self, hello: &Hello) -> Result<(), Refusal> {
-        let claim = Claim {
+        let claim = PeerClaim {
             identity: None,
             expected: None,
             name: &hello.name,

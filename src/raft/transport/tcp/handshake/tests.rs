@@ -18,8 +18,8 @@ fn validator(cluster: Option<ClusterId>) -> PeerValidator<'static> {
     PeerValidator { node: Some(NodeId(1)), cluster, data_key_print: "key" }
 }
 
-fn claim(store: StoreId) -> Claim<'static> {
-    Claim {
+fn claim(store: StoreId) -> PeerClaim<'static> {
+    PeerClaim {
         identity: Some((NodeId(2), store)),
         expected: Some((NodeId(1), NodeId(1))),
         name: "two",
@@ -31,11 +31,12 @@ fn claim(store: StoreId) -> Claim<'static> {
 
 #[test]
 fn a_member_of_the_same_cluster_or_of_none_yet_is_let_in() {
-    let (cluster, store) = (cluster(), store());
+    let cluster = cluster();
+    let store = store();
     for ours in [None, Some(cluster)] {
         for theirs in [None, Some(cluster)] {
             for recorded in [None, Some(store)] {
-                let claim = Claim { cluster: theirs, recorded, ..claim(store) };
+                let claim = PeerClaim { cluster: theirs, recorded, ..claim(store) };
                 assert_eq!(validator(ours).validate(&claim), Ok(()), "{claim:?}");
             }
         }
@@ -44,20 +45,26 @@ fn a_member_of_the_same_cluster_or_of_none_yet_is_let_in() {
 
 #[test]
 fn each_way_of_not_belonging_here_has_its_refusal() {
-    let (ours, theirs, recorded, found) = (cluster(), cluster(), store(), store());
+    let ours = cluster();
+    let theirs = cluster();
+    let recorded = store();
+    let found = store();
     let good = claim(found);
-    let refused = |claim: Claim<'_>| validator(Some(ours)).validate(&claim).unwrap_err();
-    assert_eq!(refused(Claim { cluster: Some(theirs), ..good }), Refusal::Cluster { ours, theirs });
-    assert_eq!(refused(Claim { data_key_print: "other", ..good }), Refusal::DataKey);
+    let refused = |claim: PeerClaim<'_>| validator(Some(ours)).validate(&claim).unwrap_err();
     assert_eq!(
-        refused(Claim { expected: Some((NodeId(3), NodeId(1))), ..good }),
+        refused(PeerClaim { cluster: Some(theirs), ..good }),
+        Refusal::Cluster { ours, theirs }
+    );
+    assert_eq!(refused(PeerClaim { data_key_print: "other", ..good }), Refusal::DataKey);
+    assert_eq!(
+        refused(PeerClaim { expected: Some((NodeId(3), NodeId(1))), ..good }),
         Refusal::WrongNode { expected: NodeId(3), found: NodeId(1) }
     );
     assert_eq!(
-        refused(Claim { identity: Some((NodeId(1), found)), ..good }),
+        refused(PeerClaim { identity: Some((NodeId(1), found)), ..good }),
         Refusal::SameNode { node: NodeId(1) }
     );
-    let wiped = refused(Claim { recorded: Some(recorded), ..good });
+    let wiped = refused(PeerClaim { recorded: Some(recorded), ..good });
     assert_eq!(wiped, Refusal::Store { node: NodeId(2), name: "two".into(), recorded, found });
     assert!(wiped.to_string().contains("zkpnet cluster remove 2"), "{wiped}");
     assert!(
@@ -65,7 +72,7 @@ fn each_way_of_not_belonging_here_has_its_refusal() {
         "{wiped}"
     );
     // If there are several causes, the refusal names the one that explains the others.
-    let stranger = Claim {
+    let stranger = PeerClaim {
         cluster: Some(theirs),
         data_key_print: "other",
         expected: Some((NodeId(3), NodeId(1))),
@@ -80,7 +87,7 @@ fn members_speak_while_a_data_key_is_replaced_as_long_as_each_opens_what_the_oth
     let good = claim(store());
     let judged = |ours: &str, theirs: &str| {
         let validator = PeerValidator { data_key_print: ours, ..validator(None) };
-        validator.validate(&Claim { data_key_print: theirs, ..good }).is_ok()
+        validator.validate(&PeerClaim { data_key_print: theirs, ..good }).is_ok()
     };
     for (ours, theirs) in [("old", "old,new"), ("old,new", "new,old"), ("new,old", "new")] {
         assert!(judged(ours, theirs) && judged(theirs, ours), "{ours} and {theirs}");
@@ -97,12 +104,13 @@ fn the_purpose_of_a_connection_keeps_its_name_on_the_wire() {
 
 #[test]
 fn a_process_that_is_no_member_needs_the_data_key_and_no_other_cluster_and_nothing_else() {
-    let (ours, theirs) = (cluster(), cluster());
-    let outsider = Claim { identity: None, expected: None, ..claim(store()) };
+    let ours = cluster();
+    let theirs = cluster();
+    let outsider = PeerClaim { identity: None, expected: None, ..claim(store()) };
     assert_eq!(validator(Some(ours)).validate(&outsider), Ok(()));
-    let other_key = Claim { data_key_print: "other", ..outsider };
+    let other_key = PeerClaim { data_key_print: "other", ..outsider };
     assert_eq!(validator(Some(ours)).validate(&other_key), Err(Refusal::DataKey));
-    let other_cluster = Claim { cluster: Some(theirs), ..outsider };
+    let other_cluster = PeerClaim { cluster: Some(theirs), ..outsider };
     assert_eq!(
         validator(Some(ours)).validate(&other_cluster),
         Err(Refusal::Cluster { ours, theirs })
@@ -178,7 +186,7 @@ async fn two_that_share_a_token_or_use_none_come_together() {
 
 #[tokio::test]
 async fn neighbouring_steps_of_a_rotation_come_together() {
-    let keys = |of: &[u8]| Credentials::Token(of.iter().map(|it| [*it; 32].into()).collect());
+    let keys = |of: &[u8]| Credentials::Token(of.iter().map(|byte| [*byte; 32].into()).collect());
     let steps: [&[u8]; 4] = [&[1], &[1, 2], &[2, 1], &[2]];
     for pair in steps.windows(2) {
         for (dialler, acceptor) in [(pair[0], pair[1]), (pair[1], pair[0])] {
@@ -192,7 +200,8 @@ async fn neighbouring_steps_of_a_rotation_come_together() {
 #[tokio::test]
 async fn a_stranger_gets_no_hash_from_which_to_guess_the_token() {
     let (left, right) = tokio::io::duplex(1 << 16);
-    let (mut left, mut right): (Stream, Stream) = (Box::new(left), Box::new(right));
+    let mut left: Stream = Box::new(left);
+    let mut right: Stream = Box::new(right);
     let stranger = async {
         write_preamble(&mut left).await.unwrap();
         let mut exchange = Exchange::new(&mut left, &Credentials::Open);
@@ -282,7 +291,8 @@ async fn a_proof_that_was_overheard_is_of_no_use_on_another_connection() {
     let recorded = std::sync::Arc::new(parking_lot::Mutex::new(Vec::new()));
     let mut dialler: Stream = Box::new(Recording { inner: left, written: recorded.clone() });
     let mut acceptor: Stream = Box::new(right);
-    let (key, hello) = (token(TOKEN), hello());
+    let key = token(TOKEN);
+    let hello = hello();
     let (dialled, accepted) = tokio::join!(
         dial(&mut dialler, &key, &hello, async |_| Ok(())),
         accept(&mut acceptor, &key, welcome(), async |_| Ok(()))

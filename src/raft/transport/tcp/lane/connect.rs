@@ -3,7 +3,9 @@
 use super::super::Shared;
 use super::super::contacts::Contact;
 use super::super::frames::{self, Failure, Stream, ToAcceptor, ToDialler};
-use super::super::handshake::{self, Claim, Credentials, HandshakeError, Hello, Purpose, Welcome};
+use super::super::handshake::{
+    self, Credentials, HandshakeError, Hello, PeerClaim, Purpose, Welcome,
+};
 use super::super::refusal::Refusal;
 use crate::transport::{PeerReply, PeerRequest};
 use crate::types::{NodeId, StoreId};
@@ -44,7 +46,7 @@ pub(super) async fn dial_member(
 ) -> Result<(Stream, Arc<Contact>), DialError> {
     let purpose = Purpose::Member { node, store, expects: to };
     let result = dial(shared, address, purpose, async |welcome: Welcome| {
-        let claim = Claim {
+        let claim = PeerClaim {
             identity: Some((welcome.node, welcome.store)),
             expected: Some((to, welcome.node)),
             recorded: shared.recorded_store(welcome.node),
@@ -103,8 +105,8 @@ pub(in crate::transport::tcp) async fn dial_as_non_member(
 }
 
 /// The part of the claim that is checked for every process.
-fn claim(welcome: &Welcome) -> Claim<'_> {
-    Claim {
+fn claim(welcome: &Welcome) -> PeerClaim<'_> {
+    PeerClaim {
         identity: None,
         expected: None,
         name: &welcome.name,

@@ -11,9 +11,10 @@ const PAGE: usize = 4096;
 
 /// Makes `dd` write a page full of `byte` at this place, and fsync the file if `options` ask for
 /// it. Returns whether `dd` succeeded.
-fn write(folder: &Path, place: usize, byte: u8, options: &str) -> bool {
+fn write(folder: &Path, position: usize, byte: u8, options: &str) -> bool {
     let mut dd = Command::new("dd");
-    dd.arg(format!("of={}", folder.join("data/host/file").display())).arg(format!("seek={place}"));
+    dd.arg(format!("of={}", folder.join("data/host/file").display()))
+        .arg(format!("seek={position}"));
     dd.args(["bs=4096", "iflag=fullblock", options]);
     for (name, value) in variables() {
         dd.env(name, value.replace("{folder}", folder.to_str().unwrap()).replace("{host}", "host"));
@@ -35,7 +36,7 @@ fn what_was_synced_stays_and_what_a_failed_sync_gave_up_goes() {
         let bytes = fs::read(folder.join("data/host/file")).unwrap();
         bytes.chunks(PAGE).map(|page| page[0]).collect::<Vec<_>>()
     };
-    (0..3).for_each(|place| assert!(write(folder, place, 1, "conv=notrunc,fsync")));
+    (0..3).for_each(|position| assert!(write(folder, position, 1, "conv=notrunc,fsync")));
     assert_eq!((machine.get(Setting::Writes), machine.get(Setting::Syncs)), (3, 3));
 
     // Written but not fsynced: each page may be kept or lost, and so may the file's new length.
@@ -45,7 +46,7 @@ fn what_was_synced_stays_and_what_a_failed_sync_gave_up_goes() {
         assert!(write(folder, 1, 2, "conv=notrunc") && write(folder, 2, 2, "conv=notrunc"));
         machine.lose_power(&mut rng);
         seen.insert(first_bytes());
-        (1..3).for_each(|place| assert!(write(folder, place, 1, "conv=notrunc,fsync")));
+        (1..3).for_each(|position| assert!(write(folder, position, 1, "conv=notrunc,fsync")));
     }
     assert_eq!(
         seen,

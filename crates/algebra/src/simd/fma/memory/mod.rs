@@ -115,9 +115,9 @@ pub(super) fn transpose(blocks: &mut [Lanes<NARROW>; 8]) {
             Quad::transposed([0, 1, 2, 3].map(|row| blocks[from + row][half][limb]))
         };
         let quarters = [[quarter(0, 0), quarter(4, 0)], [quarter(0, 1), quarter(4, 1)]];
-        for (place, block) in blocks.iter_mut().enumerate() {
-            let [low, high] = quarters[place / 4];
-            (block[0][limb], block[1][limb]) = (low[place % 4], high[place % 4]);
+        for (index, block) in blocks.iter_mut().enumerate() {
+            let [low, high] = quarters[index / 4];
+            (block[0][limb], block[1][limb]) = (low[index % 4], high[index % 4]);
         }
     }
 }

@@ -79,8 +79,10 @@ fn stored(words: &[__m512i; 4]) -> [[u64; 4]; 8] {
 fn transposed_words([a, b, c, d]: &[__m512i; 4]) -> [__m512i; 4] {
     let even = _mm512_set_epi64(13, 12, 5, 4, 9, 8, 1, 0);
     let odd = _mm512_set_epi64(15, 14, 7, 6, 11, 10, 3, 2);
-    let (low, low_next) = (_mm512_unpacklo_epi64(*a, *b), _mm512_unpacklo_epi64(*c, *d));
-    let (high, high_next) = (_mm512_unpackhi_epi64(*a, *b), _mm512_unpackhi_epi64(*c, *d));
+    let low = _mm512_unpacklo_epi64(*a, *b);
+    let low_next = _mm512_unpacklo_epi64(*c, *d);
+    let high = _mm512_unpackhi_epi64(*a, *b);
+    let high_next = _mm512_unpackhi_epi64(*c, *d);
     [
         _mm512_permutex2var_epi64(low, even, low_next),
         _mm512_permutex2var_epi64(high, even, high_next),

@@ -23,7 +23,7 @@ impl Element {
     #[inline]
     pub(super) fn read(bytes: &[u8; 40]) -> Self {
         let [head, number @ ..]: [u64; 5] =
-            from_fn(|it| u64::from_le_bytes(bytes.as_chunks().0[it]));
+            from_fn(|index| u64::from_le_bytes(bytes.as_chunks().0[index]));
         Self { head, number }
     }
 
@@ -135,13 +135,15 @@ pub(super) fn operate(slot: Slot, a: Element, b: Element, field: &Constants) -> 
     let reduce = |number| subtract_modulo(number, field.modulus, field);
     let cut = |[a, b, c, d]: Number| reduce([a, b, c, d & u64::MAX >> (256 - field.bits)]);
     let bits = |operation: fn(u64, u64) -> u64| {
-        let (a, b) = (a.normal(field), b.normal(field));
+        let a = a.normal(field);
+        let b = b.normal(field);
         cut(from_fn(|limb| operation(a[limb], b[limb])))
     };
     let difference = |a, b| linear(a, b, field, |a, b| subtract_modulo(a, b, field));
     let is_less = |a: Element, b: Element| {
         // This addition makes the negative values the smallest ones.
-        let [a, b] = [a, b].map(|it| reduce(add(it.normal(field), shift_right(field.modulus, 1))));
+        let [a, b] =
+            [a, b].map(|element| reduce(add(element.normal(field), shift_right(field.modulus, 1))));
         subtract(a, b).1
     };
     let truth = |is_true: bool| [is_true.into(), 0, 0, 0];
@@ -219,7 +221,8 @@ fn power(base: Element, exponent: Number, field: &Constants) -> Number {
     if let (Some(2), [distance @ ..254, 0, 0, 0]) = (base.short(), exponent) {
         return shift_right(ONE, -(distance as i32));
     }
-    let (base, mut power) = (base.montgomery(field), field.powers[0]);
+    let base = base.montgomery(field);
+    let mut power = field.powers[0];
     for bit in (0..length(exponent) as usize).rev() {
         power = product(power, power, field);
         if exponent[bit / 64] >> (bit % 64) & 1 == 1 {

@@ -20,7 +20,7 @@ const SLICE: u64 = 1 << 16;
 pub(crate) struct Machine<'a> {
     script: &'a Script,
     /// The module's memory, and zeros into which it can grow.
-    room: &'a mut [u8],
+    capacity: &'a mut [u8],
     memory_len: usize,
     runtime: Runtime,
     depth: u32,
@@ -58,20 +58,20 @@ impl<'a> Machine<'a> {
     /// `room` has at least [`Script::memory_bytes`] zeros.
     pub(crate) fn new(
         script: &'a Script,
-        room: &'a mut [u8],
+        capacity: &'a mut [u8],
         runtime: Runtime,
         work_max: u64,
         deadline: Instant,
         stop: Signal,
     ) -> Self {
         for (address, bytes) in &script.data {
-            room[*address..][..bytes.len()].copy_from_slice(&script.wasm[bytes.clone()]);
+            capacity[*address..][..bytes.len()].copy_from_slice(&script.wasm[bytes.clone()]);
         }
-        let (memory_len, (depth, work, next_check, halt)) =
-            (script.memory_bytes, Default::default());
+        let memory_len = script.memory_bytes;
+        let (depth, work, next_check, halt) = Default::default();
         Self {
             script,
-            room,
+            capacity,
             memory_len,
             runtime,
             depth,
@@ -85,7 +85,7 @@ impl<'a> Machine<'a> {
     }
 
     pub(crate) fn memory(&mut self) -> &mut [u8] {
-        &mut self.room[..self.memory_len]
+        &mut self.capacity[..self.memory_len]
     }
 
     pub(crate) fn invoke(&mut self, function: u32, arguments: [u64; 3]) -> Option<u64> {
@@ -107,7 +107,8 @@ impl<'a> Machine<'a> {
     }
 
     fn run(&mut self, steps: &[Step], registers: &mut Registers) -> Option<u64> {
-        let (script, mut next) = (self.script, 0);
+        let script = self.script;
+        let mut next = 0;
         loop {
             if self.work >= self.next_check {
                 if let Err(stopped) = self.stop.check() {
@@ -119,7 +120,8 @@ impl<'a> Machine<'a> {
             }
             next = self.run_simple(steps, next, registers)?;
             let Step { action, to, a, b } = *steps.get(next)?;
-            let (a, b) = (registers.any(a), registers.any(b));
+            let a = registers.any(a);
+            let b = registers.any(b);
             let result = match action {
                 Action::Return => return Some(a),
                 Action::Call => self.invoke(to.offset, [a, b, 0])?,
@@ -130,7 +132,7 @@ impl<'a> Machine<'a> {
                 }
                 Action::Grow => {
                     let len = (a as usize).checked_mul(PAGE)?.checked_add(self.memory_len)?;
-                    self.room.get(..len)?;
+                    self.capacity.get(..len)?;
                     (std::mem::replace(&mut self.memory_len, len) / PAGE) as u64
                 }
                 Action::Serve(slot) => Memory::new(self.memory(), script.field.regions)
@@ -147,15 +149,16 @@ impl<'a> Machine<'a> {
     #[inline(never)]
     fn run_simple(&mut self, steps: &[Step], mut next: usize, r: &mut Registers) -> Option<usize> {
         let field = &self.script.field;
-        let mut memory = Memory::new(&mut self.room[..self.memory_len], field.regions);
+        let mut memory = Memory::new(&mut self.capacity[..self.memory_len], field.regions);
         let mut left = (self.next_check - self.work) as i64 - 1;
         while left >= 0 {
             let step = steps.get(next)?;
-            let (a, n) = (r.word(step.a), step.to.offset);
+            let a = r.word(step.a);
+            let n = step.to.offset;
             match step.action {
                 Action::Operator(slot) => {
-                    let places = [r.word(step.to), a, r.word(step.b)];
-                    left -= operate(slot, places, &mut memory, field, &mut self.halt)? as i64;
+                    let indices = [r.word(step.to), a, r.word(step.b)];
+                    left -= operate(slot, indices, &mut memory, field, &mut self.halt)? as i64;
                 }
                 Action::Copy => {
                     Element::read(memory.operand(a)?).write(memory.result(r.word(step.to))?)
@@ -175,7 +178,9 @@ impl<'a> Machine<'a> {
                 Action::IsZero => r.set(step.to, r.any(step.a) == 0),
                 Action::Move => r.set(step.to, r.any(step.a)),
                 Action::Join => r.set(step.to, r.any(step.b) << 32 | u64::from(a)),
-                Action::Integer(it) => r.set(step.to, integer(it, r.any(step.a), r.any(step.b))?),
+                Action::Integer(operation) => {
+                    r.set(step.to, integer(operation, r.any(step.a), r.any(step.b))?)
+                }
                 Action::LoadGuarded => {
                     r.set(step.to, u32::from_le_bytes(*memory.word(a.checked_add(n)?)?))
                 }
@@ -213,7 +218,7 @@ impl<'a> Machine<'a> {
 #[inline(always)]
 pub(crate) fn operate(
     slot: Slot,
-    places @ [to, a, b]: [u32; 3],
+    indices @ [to, a, b]: [u32; 3],
     memory: &mut Memory<'_>,
     field: &Constants,
     halt: &mut Option<Halt>,
@@ -231,7 +236,7 @@ pub(crate) fn operate(
         result[..8].copy_from_slice(&u64::from(short.cast_unsigned()).to_le_bytes());
         return Some(0);
     }
-    operate_long(slot, places, memory.bytes, field, halt)
+    operate_long(slot, indices, memory.bytes, field, halt)
 }
 
 /// The addresses have passed their guards.
@@ -275,15 +280,21 @@ impl Instance for Machine<'_> {
     }
 
     fn read(&self, address: usize, bytes: &mut [u8]) -> Option<()> {
-        self.mapped_memory().get(address..)?.get(..bytes.len()).map(|it| bytes.copy_from_slice(it))
+        self.mapped_memory()
+            .get(address..)?
+            .get(..bytes.len())
+            .map(|source| bytes.copy_from_slice(source))
     }
 
     fn write(&mut self, address: usize, bytes: &[u8]) -> Option<()> {
-        self.memory().get_mut(address..)?.get_mut(..bytes.len()).map(|it| it.copy_from_slice(bytes))
+        self.memory()
+            .get_mut(address..)?
+            .get_mut(..bytes.len())
+            .map(|target| target.copy_from_slice(bytes))
     }
 
     fn mapped_memory(&self) -> &[u8] {
-        &self.room[..self.memory_len]
+        &self.capacity[..self.memory_len]
     }
 
     fn runtime(&mut self) -> &mut Runtime {

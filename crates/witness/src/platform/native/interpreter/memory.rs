@@ -83,7 +83,7 @@ impl<'a> Memory<'a> {
     pub(super) fn copy(&mut self, to: u32, from: u32, count: u32) -> Option<()> {
         self.guard(to, count, self.regions.stack)?;
         self.guard(from, count, self.regions.constants)?;
-        let [to, from, len] = [to, from, count * ELEMENT_BYTES].map(|it| it as usize);
+        let [to, from, len] = [to, from, count * ELEMENT_BYTES].map(|number| number as usize);
         self.bytes.get(to.max(from)..)?.get(..len)?;
         let part = if to > from { to - from } else { usize::MAX };
         let mut done = 0;

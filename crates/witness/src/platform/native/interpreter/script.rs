@@ -78,7 +78,7 @@ impl Script {
                 self.types = types.into_iter_err_on_gc_types().collect::<Result<_, _>>().ok()?;
             }
             Payload::ImportSection(all) => {
-                all.into_imports().try_for_each(|it| self.import(it.ok()?))?
+                all.into_imports().try_for_each(|import| self.import(import.ok()?))?
             }
             Payload::FunctionSection(types) => {
                 for (index, body) in types.into_iter().zip(&parts.bodies) {
@@ -93,16 +93,19 @@ impl Script {
                     (len <= parts.bodies.len() as u64).then(|| vec![u32::MAX; len as usize])?;
             }
             Payload::MemorySection(memories) => {
-                let memory = memories.into_iter().next()?.ok().filter(|it| it.maximum.is_none())?;
+                let memory =
+                    memories.into_iter().next()?.ok().filter(|memory| memory.maximum.is_none())?;
                 self.memory_bytes = usize::try_from(memory.initial).ok()?.checked_mul(PAGE)?;
             }
             Payload::ExportSection(all) => {
                 let mut exports = all.clone().into_iter().map_while(Result::ok);
-                exports.find(|it| (it.name, it.kind) == ("memory", ExternalKind::Memory))?;
-                all.into_iter().map_while(Result::ok).for_each(|it| self.export(it));
+                exports.find(|export| {
+                    (export.name, export.kind) == ("memory", ExternalKind::Memory)
+                })?;
+                all.into_iter().map_while(Result::ok).for_each(|export| self.export(export));
             }
             Payload::ElementSection(all) => {
-                all.into_iter().try_for_each(|it| self.fill_table(it.ok()?))?
+                all.into_iter().try_for_each(|element| self.fill_table(element.ok()?))?
             }
             Payload::DataSection(segments) => {
                 for (segment, (address, bytes)) in segments.into_iter().zip(&parts.data) {
@@ -119,7 +122,7 @@ impl Script {
     }
 
     fn import(&mut self, import: wasmparser::Import<'_>) -> Option<()> {
-        let known = Import::ALL.into_iter().find(|it| it.name() == import.name)?;
+        let known = Import::ALL.into_iter().find(|known| known.name() == import.name)?;
         let TypeRef::Func(type_index) = import.ty else { return None };
         self.functions.push(Function { type_index, ..Function::default() });
         self.has_type(self.imports.len() as u32, known.has_parameter().into(), 0)
@@ -128,9 +131,9 @@ impl Script {
 
     fn export(&mut self, wasmparser::Export { name, kind, index }: wasmparser::Export<'_>) {
         self.export_names.push(name.into());
-        for (place, (known, parameters, results)) in Export::SIGNATURES.into_iter().enumerate() {
+        for (position, (known, parameters, results)) in Export::SIGNATURES.into_iter().enumerate() {
             if (name, kind) == (known, ExternalKind::Func) {
-                self.exports[place] = self.has_type(index, parameters, results).then_some(index);
+                self.exports[position] = self.has_type(index, parameters, results).then_some(index);
             }
         }
     }

@@ -38,7 +38,8 @@ struct Block {
 
 pub(super) fn translate(script: &Script, function: u32) -> Option<Box<[Step]>> {
     function.checked_sub(script.imports.len() as u32 + COUNT)?;
-    let (body, mut locals) = (script.body(function)?, script.type_of(function)?.params().len());
+    let body = script.body(function)?;
+    let mut locals = script.type_of(function)?.params().len();
     for group in body.get_locals_reader().ok()? {
         locals = locals.checked_add(group.ok()?.0 as usize)?;
     }
@@ -84,7 +85,7 @@ impl Translator<'_> {
             I32_SUB => values.scale(u32::MAX).and_then(|()| values.add()),
             I64_CONST => {
                 let number = reader.read_var_i64().ok()?;
-                let halves = [number, number >> 32].map(|it| Operand::constant(it as u32));
+                let halves = [number, number >> 32].map(|half| Operand::constant(half as u32));
                 values.compute(Action::Join, 0, halves)
             }
             I32_WRAP_I64 | I64_EXTEND_I32_U => self.apply(Action::Join, 0, 1, true),
@@ -98,9 +99,10 @@ impl Translator<'_> {
                 self.apply(Action::Grow, 0, (opcode == MEMORY_GROW).into(), true)
             }
             CALL_INDIRECT => {
-                let (index, _table) = (reader.read_var_u32().ok()?, reader.read_var_u32().ok()?);
+                let index = reader.read_var_u32().ok()?;
+                let _table = reader.read_var_u32().ok()?;
                 let callee = self.script.types.get(index as usize);
-                let callee = callee.filter(|it| it.params().len() == 1)?;
+                let callee = callee.filter(|signature| signature.params().len() == 1)?;
                 self.apply(Action::CallIndirect, index, 2, has_result(callee))
             }
             BLOCK | LOOP | IF => self.open(opcode),
@@ -134,7 +136,8 @@ impl Translator<'_> {
     }
 
     fn access(&mut self, bytes: u8, is_load: bool) -> Option<()> {
-        let (_alignment, offset) = (self.reader.read_var_u32(), self.reader.read_var_u32().ok()?);
+        let _alignment = self.reader.read_var_u32();
+        let offset = self.reader.read_var_u32().ok()?;
         let action = if is_load { Action::Load(bytes) } else { Action::Store(bytes) };
         self.apply(action, offset, if is_load { 1 } else { 2 }, is_load)?;
         let step = self.values.last()?;
@@ -149,11 +152,11 @@ impl Translator<'_> {
     fn call(&mut self) -> Option<()> {
         let function = self.reader.read_var_u32().ok()?;
         let action = match function.wrapping_sub(self.script.imports.len() as u32) {
-            place if place == Slot::Copy as u32 && self.is_circuit => {
+            index if index == Slot::Copy as u32 && self.is_circuit => {
                 return self.assignments(function);
             }
-            place @ ..COUNT if self.is_circuit => return self.operate(Slot::called_at(place)?),
-            place @ ..COUNT => Action::Serve(Slot::called_at(place)?),
+            index @ ..COUNT if self.is_circuit => return self.operate(Slot::called_at(index)?),
+            index @ ..COUNT => Action::Serve(Slot::called_at(index)?),
             _ => Action::Call,
         };
         if self.is_circuit && Some(function) == self.script.roles.log {
@@ -180,7 +183,8 @@ impl Translator<'_> {
 
     /// Also takes the assignments of constants that follow, which are most of Poseidon's code.
     fn assignments(&mut self, copy: u32) -> Option<()> {
-        let (from, to) = (self.values.pop()?, self.values.pop()?);
+        let from = self.values.pop()?;
+        let to = self.values.pop()?;
         self.assign(to, from);
         let mut rest = self.reader.clone();
         while let Some([local, index, constant]) = constant_assignment(&mut rest, copy) {
@@ -215,7 +219,7 @@ impl Translator<'_> {
 
     fn open(&mut self, opcode: u8) -> Option<()> {
         let kind =
-            self.reader.read_u8().ok().filter(|it| [WITHOUT_RESULT, WITH_I32].contains(it))?;
+            self.reader.read_u8().ok().filter(|kind| [WITHOUT_RESULT, WITH_I32].contains(kind))?;
         let mut block = Block { outer_floor: self.values.floor, ..Block::default() };
         let [condition, _] = self.operands((opcode == IF).into())?;
         self.values.detach(|_| true)?;
@@ -239,8 +243,10 @@ impl Translator<'_> {
 
     /// Does all the work of the loop that follows, which then ends at once.
     fn copy_array(&mut self, locals: [u32; 3]) -> Option<()> {
-        let [to, from, count] = locals.map(|it| self.values.local(it).map(Operand::register));
-        let (to, from, count) = (to?, from?, count?);
+        let [to, from, count] = locals.map(|local| self.values.local(local).map(Operand::register));
+        let to = to?;
+        let from = from?;
+        let count = count?;
         let advance =
             |b: Operand| Step { action: Action::Linear, to: b.plus(ELEMENT_BYTES), a: count, b };
         self.values.steps.extend([
@@ -274,7 +280,8 @@ impl Translator<'_> {
         let depth = self.reader.read_var_u32().ok()? as usize;
         let [condition, _] = self.operands((opcode == BR_IF).into())?;
         let jump = self.jump(condition, opcode == BR);
-        let block = self.blocks.iter_mut().nth_back(depth).filter(|it| it.result.is_none())?;
+        let block =
+            self.blocks.iter_mut().nth_back(depth).filter(|block| block.result.is_none())?;
         match block.start {
             Some(start) => self.values.steps[jump].to.offset = start,
             None => block.exits.push(jump),

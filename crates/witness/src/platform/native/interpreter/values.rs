@@ -93,7 +93,8 @@ impl Values {
     }
 
     fn sum(&mut self, Value { register, factor, offset }: Value, b: Operand) -> Option<Operand> {
-        let (to, a) = (self.spare_register()?, Operand::register(register));
+        let to = self.spare_register()?;
+        let a = Operand::register(register);
         let (action, a) = match self.take_back(Action::Index, a) {
             Some(element) => (Action::Index, element),
             None => (Action::Linear, a),
@@ -106,7 +107,8 @@ impl Values {
 
     #[inline]
     pub(super) fn add(&mut self) -> Option<()> {
-        let (b, a) = (self.pop_value()?, self.pop_value()?);
+        let b = self.pop_value()?;
+        let a = self.pop_value()?;
         if a.register == ZERO || b.register == ZERO {
             let other = if a.register == ZERO { b } else { a };
             self.push_value(Value { offset: a.offset.wrapping_add(b.offset), ..other });
@@ -162,12 +164,12 @@ impl Values {
 
     /// Copies the locals that may change while values on the stack still need them.
     pub(super) fn detach(&mut self, may_change: impl Fn(u8) -> bool) -> Option<()> {
-        for place in self.floor..self.stack.len() {
-            let old = self.stack[place].register;
+        for index in self.floor..self.stack.len() {
+            let old = self.stack[index].register;
             if old < self.locals && may_change(old) {
                 let new = self.spare_register()?;
                 self.write_move(new, Operand::register(old));
-                self.stack[place].register = new;
+                self.stack[index].register = new;
                 self.held |= 1 << new;
             }
         }

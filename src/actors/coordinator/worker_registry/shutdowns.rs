@@ -16,7 +16,8 @@ impl Handler<Ask<Drain>> for WorkerRegistry {
 
     fn handle(&mut self, Ask { message, reply }: Ask<Drain>, _: &mut Self::Context) {
         let Drain { worker, session, .. } = message.clone();
-        let (sender, slots) = (self.fleet.drain(&worker, session), self.fleet.slots_of(&worker));
+        let sender = self.fleet.drain(&worker, session);
+        let slots = self.fleet.slots_of(&worker);
         let parts = self.parts.clone();
         actix_rt::spawn(async move {
             reply.send(match check_speaker(&parts.raft, sender, &worker, session).await {
@@ -37,8 +38,9 @@ async fn depart(parts: &Parts, message: Drain, slots: u32) -> Result<(), WorkerE
     if let Notice::Within(left) = notice {
         // The worker is not told, and the first proof wins. So a wrong estimate wastes none.
         let now = raft.now();
-        let late = raft.with_ledger(|it| {
-            it.leases_beyond(&worker, slots, now, millis(left), &|id| workload.cpu_ms(it, id))
+        let late = raft.with_ledger(|ledger| {
+            ledger
+                .leases_beyond(&worker, slots, now, millis(left), &|id| workload.cpu_ms(ledger, id))
         });
         return_leases(raft, &worker, late, "its worker stops, and may not finish the proof").await;
     }
@@ -49,7 +51,7 @@ async fn depart(parts: &Parts, message: Drain, slots: u32) -> Result<(), WorkerE
 /// cleanly: its last message found no leader.
 pub(super) async fn lose(raft: &RaftNodeHandle, term: Term, (worker, incarnation): Life) {
     let stopped = raft.with_ledger(|ledger| {
-        let known = ledger.worker(&worker).filter(|it| it.incarnation == incarnation)?;
+        let known = ledger.worker(&worker).filter(|record| record.incarnation == incarnation)?;
         let is_done = known.state == WorkerState::Draining && ledger.leases_of(&worker) == 0;
         is_done.then_some(known.session)
     });

@@ -2,7 +2,7 @@
 //! cannot fit is refused at once, and no file takes the space that the log needs.
 
 use super::sweep::{Entry, Name};
-use super::{FileError, PIECE_BYTES_MAX, Store};
+use super::{CHUNK_BYTES_MAX, FileError, Store};
 use std::fs::File;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, SystemTime};
@@ -39,24 +39,24 @@ impl Store {
     }
 
     /// How many more bytes the disk takes.
-    fn room_bytes(&self) -> u64 {
+    fn free_bytes(&self) -> u64 {
         let space = self.folder.ancestors().find_map(disk_space);
         let kept_free = self.shared.free_bytes_min.load(Ordering::Relaxed);
         space.map_or(u64::MAX, |space| space.free_bytes.saturating_sub(kept_free))
     }
 
     /// The size of the largest upload that the disk takes.
-    pub fn upload_room_bytes(&self) -> u64 {
-        self.room_bytes().saturating_sub(self.shared.margin_bytes.load(Ordering::Relaxed))
+    pub fn upload_free_bytes(&self) -> u64 {
+        self.free_bytes().saturating_sub(self.shared.margin_bytes.load(Ordering::Relaxed))
     }
 
-    /// Like [`Self::make_room`], for an upload.
-    pub fn make_room_for_upload(&self, bytes: u64) -> Result<(), FileError> {
+    /// Like [`Self::make_space`], for an upload.
+    pub fn make_space_for_upload(&self, bytes: u64) -> Result<(), FileError> {
         let margin = self.shared.margin_bytes.load(Ordering::Relaxed);
-        self.make_room(bytes.saturating_add(margin)).map_err(|error| match error {
-            FileError::NoRoom { room_bytes, keeps_reserve, .. } => FileError::NoRoom {
+        self.make_space(bytes.saturating_add(margin)).map_err(|error| match error {
+            FileError::NoSpace { free_bytes, keeps_reserve, .. } => FileError::NoSpace {
                 bytes,
-                room_bytes: room_bytes.saturating_sub(margin),
+                free_bytes: free_bytes.saturating_sub(margin),
                 keeps_reserve,
             },
             other => other,
@@ -65,9 +65,9 @@ impl Store {
 
     /// Deletes what can be spared until the disk takes so many more bytes: incomplete files that
     /// are not being sent, blobs that the bucket has, and in a cache every file that is not pinned.
-    pub fn make_room(&self, bytes: u64) -> Result<(), FileError> {
+    pub fn make_space(&self, bytes: u64) -> Result<(), FileError> {
         let cache_bytes_max = *self.shared.cache_bytes_max.lock();
-        if cache_bytes_max.is_none() && self.room_bytes() >= bytes {
+        if cache_bytes_max.is_none() && self.free_bytes() >= bytes {
             return Ok(());
         }
         let sweep = self.begin_sweep();
@@ -79,11 +79,12 @@ impl Store {
                 || self.copy(entry).is_some()
         });
         let about = |entry: &Entry| entry.path.metadata().ok();
-        entries.sort_by_cached_key(|entry| about(entry).and_then(|it| it.modified().ok()));
+        entries
+            .sort_by_cached_key(|entry| about(entry).and_then(|metadata| metadata.modified().ok()));
         let size = |entry: &Entry| about(entry).map_or(0, |about| about.len());
         let mut total = entries.iter().map(size).fold(bytes, u64::saturating_add);
         for entry in &entries {
-            if self.room_bytes() >= bytes && cache_bytes_max.is_none_or(|max| total <= max) {
+            if self.free_bytes() >= bytes && cache_bytes_max.is_none_or(|max| total <= max) {
                 break;
             }
             let entry_bytes = size(entry);
@@ -92,9 +93,9 @@ impl Store {
             }
         }
         let keeps_reserve = self.shared.free_bytes_min.load(Ordering::Relaxed) > 0;
-        match self.room_bytes() {
-            room_bytes if room_bytes < bytes => {
-                Err(FileError::NoRoom { bytes, room_bytes, keeps_reserve })
+        match self.free_bytes() {
+            free_bytes if free_bytes < bytes => {
+                Err(FileError::NoSpace { bytes, free_bytes, keeps_reserve })
             }
             _ => Ok(()),
         }
@@ -112,9 +113,9 @@ impl Store {
             return Ok(());
         }
         let _one_at_a_time = self.shared.reserving.lock();
-        self.make_room(more)?;
+        self.make_space(more)?;
         // A smaller file is written at once.
-        if total > PIECE_BYTES_MAX as u64 {
+        if total > CHUNK_BYTES_MAX as u64 {
             // The file system then counts the reservation, also across restarts. Where it cannot,
             // the room is checked again for every piece.
             allocate(file, total);

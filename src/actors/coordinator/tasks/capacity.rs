@@ -10,12 +10,12 @@ pub(super) fn groups(all: &[NewTask]) -> impl Iterator<Item = &[NewTask]> {
 
 /// The room that the new tasks of a request need.
 #[derive(Clone, Copy)]
-pub(super) struct Room {
+pub(super) struct Capacity {
     pub(super) tasks: u64,
     pub(super) input_bytes: u64,
 }
 
-impl Room {
+impl Capacity {
     /// No wait helps a request that alone exceeds a limit. A limit of zero only pauses a tenant.
     pub(super) fn error(self, rejection: Rejection) -> TaskError {
         use LimitedResource::{

@@ -5,18 +5,18 @@ use crate::actors::support::{Options, Rig, Worker, members, poll_until, real_pro
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
-use zkpnet_actors::coordinator::disk_room::DiskRoom;
+use zkpnet_actors::coordinator::disk_space::DiskSpace;
 use zkpnet_actors::coordinator::handover::hand_over_when_low;
 use zkpnet_actors::coordinator::tasks::{Cancel, Submit, TaskError};
 use zkpnet_ledger::{IdempotencyKey, TaskStatus, TenantId};
 use zkpnet_raft::InProcessNetwork;
 
 /// A disk whose free space the test sets. The minimum is 1000 bytes.
-fn disk(free: u64) -> (Arc<AtomicU64>, DiskRoom) {
+fn disk(free: u64) -> (Arc<AtomicU64>, DiskSpace) {
     let free = Arc::new(AtomicU64::new(free));
     let seen = Arc::clone(&free);
     let probe = Box::new(move || Some(seen.load(Ordering::SeqCst)));
-    (free, DiskRoom::watch(1_000, Duration::from_millis(5), probe).unwrap())
+    (free, DiskSpace::watch(1_000, Duration::from_millis(5), probe).unwrap())
 }
 
 async fn is_short(rig: &Rig, free: u64) {
@@ -30,10 +30,11 @@ async fn is_short(rig: &Rig, free: u64) {
 #[actix_rt::test]
 async fn below_the_floor_no_task_is_taken_and_those_that_are_there_end() {
     let folder = tempfile::tempdir().unwrap();
-    let (free, room) = disk(5_000);
-    let options = Options { room, ..Options::default() };
+    let (free, capacity) = disk(5_000);
+    let options = Options { capacity, ..Options::default() };
     let rig = Rig::single_with(folder.path(), Worker::None, options).await;
-    let (first, second) = (rig.submit(1).await, rig.submit(2).await);
+    let first = rig.submit(1).await;
+    let second = rig.submit(2).await;
     free.store(999, Ordering::SeqCst);
     is_short(&rig, 999).await;
     let refused = rig.tasks.submit(submission(3)).await.unwrap_err();
@@ -56,8 +57,9 @@ async fn below_the_floor_no_task_is_taken_and_those_that_are_there_end() {
 #[actix_rt::test]
 async fn a_node_that_does_not_lead_says_so_whatever_its_disk() {
     let folder = tempfile::tempdir().unwrap();
-    let (_free, room) = disk(0);
-    let rig = Rig::lone(folder.path(), Worker::None, Options { room, ..Options::default() }).await;
+    let (_free, capacity) = disk(0);
+    let rig =
+        Rig::lone(folder.path(), Worker::None, Options { capacity, ..Options::default() }).await;
     let refused = rig.tasks.submit(submission(1)).await.unwrap_err();
     assert!(matches!(refused, TaskError::NoLeader { .. }), "{refused}");
     assert!(rig.tasks.health().await.unwrap().shortage.is_some());
@@ -67,10 +69,11 @@ async fn a_node_that_does_not_lead_says_so_whatever_its_disk() {
 /// Three members of one cluster, each with its own disk.
 async fn three(folder: &std::path::Path) -> (Vec<Rig>, Vec<Arc<AtomicU64>>) {
     let network = InProcessNetwork::default();
-    let (mut rigs, mut disks) = (Vec::new(), Vec::new());
+    let mut rigs = Vec::new();
+    let mut disks = Vec::new();
     for number in 1..=3 {
-        let (free, room) = disk(5_000);
-        let options = Options { room, ..Options::default() };
+        let (free, capacity) = disk(5_000);
+        let options = Options { capacity, ..Options::default() };
         rigs.push(Rig::member(number, folder, &network, Worker::None, options).await);
         disks.push(free);
     }
@@ -105,7 +108,7 @@ async fn tasks_are_refused_when_a_majority_has_no_room_and_repetitions_are_answe
     let refused =
         poll_until("a refusal", async || rigs[leader].tasks.submit(submission(3)).await.err())
             .await;
-    let names = followers.map(|place| format!("coordinator-{}", place + 1));
+    let names = followers.map(|position| format!("coordinator-{}", position + 1));
     let told = refused.to_string();
     assert!(matches!(refused, TaskError::StorageLow(_)), "{told}");
     assert!(names.iter().all(|name| told.contains(name)), "{told}");
@@ -132,12 +135,12 @@ async fn a_leader_that_alone_has_no_room_hands_over_and_tasks_are_taken() {
     poll_until("another member to lead", async || {
         rigs.iter()
             .enumerate()
-            .any(|(place, rig)| place != old && rig.raft.status().is_leading())
+            .any(|(position, rig)| position != old && rig.raft.status().is_leading())
             .then_some(())
     })
     .await;
     let new = poll_until("the new leader to schedule", async || {
-        (0..3).find(|place| *place != old && rigs[*place].scheduler.is_enabled())
+        (0..3).find(|position| *position != old && rigs[*position].scheduler.is_enabled())
     })
     .await;
     rigs[new].tasks.submit(submission(1)).await.unwrap();

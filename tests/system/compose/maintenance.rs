@@ -32,19 +32,19 @@ pub(crate) fn proved(project: &Project, task: &str) -> Value {
 }
 
 /// The `raft` part of a coordinator's health report, or `None` while it does not serve.
-pub(crate) fn raft(project: &Project, place: u16) -> Option<Value> {
-    json(project, &format!("curl -s http://localhost:{}/health | jq '.raft'", 8090 + place))
+pub(crate) fn raft(project: &Project, position: u16) -> Option<Value> {
+    json(project, &format!("curl -s http://localhost:{}/health | jq '.raft'", 8090 + position))
 }
 
 /// Waits until all these coordinators name the same leader. Each must also report its own name.
-pub(crate) fn one_leader(project: &Project, places: &[u16]) -> String {
+pub(crate) fn one_leader(project: &Project, positions: &[u16]) -> String {
     poll_until("one leader and followers that name it", || {
         let views: Vec<Value> =
-            places.iter().map(|place| raft(project, *place)).collect::<Option<_>>()?;
+            positions.iter().map(|position| raft(project, *position)).collect::<Option<_>>()?;
         let leading: Vec<&Value> = views.iter().filter(|view| view["is_leader"] == true).collect();
         let [leader] = leading[..] else { return None };
-        for (place, view) in places.iter().zip(&views) {
-            assert_eq!(view["node_id"], format!("coordinator-{}", place + 1), "{view}");
+        for (position, view) in positions.iter().zip(&views) {
+            assert_eq!(view["node_id"], format!("coordinator-{}", position + 1), "{view}");
             let state = if view == leader { "Leader" } else { "Follower" };
             if view["state"] != state || view["leader_address"] != leader["leader_address"] {
                 return None;

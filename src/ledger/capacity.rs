@@ -26,10 +26,10 @@ impl From<u64> for InputBytes {
 }
 
 impl Ledger {
-    pub(super) fn check_room_for(&self, all: &[&NewTask]) -> Result<(), Rejection> {
+    pub(super) fn check_capacity_for(&self, all: &[&NewTask]) -> Result<(), Rejection> {
         let Some(tenant) = all.first().map(|new| new.tenant) else { return Ok(()) };
         let inputs: u64 = all.iter().map(|new| new.sealed_input.len() as u64).sum();
-        self.check_room(tenant, all.len() as u64, inputs.into())?;
+        self.check_capacity(tenant, all.len() as u64, inputs.into())?;
         let more: u64 = all.iter().map(|new| new.options.labels.bytes()).sum();
         if more == 0 {
             return Ok(());
@@ -48,7 +48,7 @@ impl Ledger {
     /// labels take the most memory.
     pub(super) fn surplus_of_labels(&self) -> Option<(UnixMillis, TaskId)> {
         let bytes = &self.index.label_bytes;
-        if !self.rules.makes_room_for_labels() || bytes.values().sum::<u64>() <= LABEL_BYTES_KEPT {
+        if !self.rules.makes_space_for_labels() || bytes.values().sum::<u64>() <= LABEL_BYTES_KEPT {
             return None;
         }
         let (tenant, _) = bytes.iter().max_by_key(|(_, bytes)| **bytes)?;
@@ -62,14 +62,15 @@ impl Ledger {
     ///
     /// # Errors
     /// Names the limit that is reached.
-    pub fn check_room(
+    pub fn check_capacity(
         &self,
         tenant: TenantId,
         tasks: u64,
         inputs: InputBytes,
     ) -> Result<(), Rejection> {
         self.check_quota(tenant, tasks, inputs.of_tenant)?;
-        let (policy, usage) = (&self.meta.policy, self.usage(tenant));
+        let policy = &self.meta.policy;
+        let usage = self.usage(tenant);
         // All tasks but the last. A share is for a tenant that has not reached it yet.
         let before_last = |open: u64| open.saturating_add(tasks.saturating_sub(1));
         if before_last(self.index.open_tasks) >= policy.open_tasks_max

@@ -7,23 +7,23 @@ use actix_web::body::{BodySize, MessageBody as _};
 use actix_web::dev::ServiceResponse;
 use actix_web::http::header::{AUTHORIZATION, HeaderValue};
 use actix_web::{HttpMessage as _, HttpRequest, web};
-use zkpnet_actors::runtime::{Ahead, Party, Share};
+use zkpnet_actors::runtime::{Ahead, QuotaOwner, Share};
 
-pub(crate) fn party_of(request: &HttpRequest) -> Party {
+pub(crate) fn quota_owner_of(request: &HttpRequest) -> QuotaOwner {
     identified(request).unwrap_or_else(|| match request.extensions().get::<Caller>() {
-        Some(caller) => Party::Tenant(caller.tenant),
-        None => Party::from_authorization(None),
+        Some(caller) => QuotaOwner::Tenant(caller.tenant),
+        None => QuotaOwner::from_authorization(None),
     })
 }
 
 /// The tenant of an API key or a token. A gateway knows only the credential itself.
-fn identified(request: &HttpRequest) -> Option<Party> {
+fn identified(request: &HttpRequest) -> Option<QuotaOwner> {
     if let Some(caller) = request.extensions().get::<Caller>() {
-        return caller.is_identified.then_some(Party::Tenant(caller.tenant));
+        return caller.is_identified.then_some(QuotaOwner::Tenant(caller.tenant));
     }
     let header = request.headers().get(AUTHORIZATION).map(HeaderValue::as_bytes)?;
     let is_gateway = request.app_data::<web::Data<AppState>>().is_none();
-    is_gateway.then(|| Party::from_authorization(Some(header)))
+    is_gateway.then(|| QuotaOwner::from_authorization(Some(header)))
 }
 
 /// What a request in progress holds.
@@ -40,7 +40,7 @@ pub(crate) async fn take_slots(
     route: &str,
     body_bytes: u64,
 ) -> Result<Slots, Problem> {
-    let (Some(party), Some(limits)) =
+    let (Some(quota_owner), Some(limits)) =
         (identified(request), request.app_data::<web::Data<Limits>>())
     else {
         return Ok(Slots::default());
@@ -50,13 +50,13 @@ pub(crate) async fn take_slots(
         Problem::new(ProblemCode::Overloaded, detail)
     };
     // Submissions have a limit of their own.
-    let is_change = matches!(party, Party::Tenant(_))
+    let is_change = matches!(quota_owner, QuotaOwner::Tenant(_))
         && (is_administrative(request.method(), route)
             || route.ends_with("/cancel")
             || route.ends_with("/delete"));
-    let change = is_change.then(|| limits.changes.take(party)).transpose().map_err(busy)?;
-    let shares = [Some(limits.requests.take(party).map_err(busy)?), change];
-    let ahead = limits.precedence.start(party, body_bytes).await;
+    let change = is_change.then(|| limits.changes.take(quota_owner)).transpose().map_err(busy)?;
+    let shares = [Some(limits.requests.take(quota_owner).map_err(busy)?), change];
+    let ahead = limits.precedence.start(quota_owner, body_bytes).await;
     Ok(Slots { _shares: shares, _ahead: ahead })
 }
 
@@ -64,19 +64,19 @@ pub(crate) async fn take_slots(
 /// tells a gateway that the credential is valid.
 pub(crate) fn note_response(response: &ServiceResponse, route: &str) {
     let request = response.request();
-    let (Some(party), Some(limits)) =
+    let (Some(quota_owner), Some(limits)) =
         (identified(request), request.app_data::<web::Data<Limits>>())
     else {
         return;
     };
     if let BodySize::Sized(bytes) = response.response().body().size() {
-        limits.precedence.note(party, bytes);
+        limits.precedence.note(quota_owner, bytes);
     }
-    if matches!(party, Party::Client(_))
+    if matches!(quota_owner, QuotaOwner::Client(_))
         && response.status().is_success()
         && matches!(rule(request.method().as_str(), route), Some(Permission::Role(_)))
     {
-        limits.precedence.accept(party);
+        limits.precedence.accept(quota_owner);
     }
 }
 
@@ -94,7 +94,8 @@ mod tests {
         let limits = web::Data::new(limits);
         let take = |tenant, is_identified, route| {
             let request = TestRequest::post().app_data(limits.clone()).to_http_request();
-            let (tenant, role) = (TenantId(tenant), KeyRole::Admin);
+            let tenant = TenantId(tenant);
+            let role = KeyRole::Admin;
             let caller =
                 Caller { tenant, role, key: None, login: None, is_identified, is_operator: false };
             request.extensions_mut().insert(caller);

@@ -1,14 +1,14 @@
 #!/usr/bin/env bash
 # Installs the real parts that the system tests use. scripts/test.sh runs it beside the build.
 #
-#   scripts/parts.sh                  installs what is missing, and starts the Docker engine
-#   scripts/parts.sh --check          only names what it cannot install here, and then fails
-#   scripts/parts.sh --bindings       installs only what scripts/ci/bindings.sh and scripts/wasm.sh need
-#   scripts/parts.sh --systems        installs only the packages that scripts/systems.sh needs
-#   scripts/parts.sh --target TARGET  installs only this target of Rust, and fails if it cannot
-#   scripts/parts.sh --sccache        prints the path of sccache, if it finds or can install one
-#   scripts/parts.sh --generators     downloads only some of circom's witness generators, and prints their folder
-#   scripts/parts.sh --environment    prints the variables with which the tests find the parts
+#   scripts/install-tools.sh                  installs what is missing, and starts the Docker engine
+#   scripts/install-tools.sh --check          only names what it cannot install here, and then fails
+#   scripts/install-tools.sh --bindings       installs only what scripts/ci/bindings.sh and scripts/wasm.sh need
+#   scripts/install-tools.sh --systems        installs only the packages that scripts/systems.sh needs
+#   scripts/install-tools.sh --target TARGET  installs only this target of Rust, and fails if it cannot
+#   scripts/install-tools.sh --sccache        prints the path of sccache, if it finds or can install one
+#   scripts/install-tools.sh --generators     downloads only some of circom's witness generators, and prints their folder
+#   scripts/install-tools.sh --environment    prints the variables with which the tests find the parts
 #
 # Debian's packages go to the system, and Rust's targets to its toolchain. The rest goes to ${XDG_CACHE_HOME:-~/.cache}/zkpnet.
 # With ZKPNET_LONG set, it also installs what only the long tests use: QEMU, Kubernetes, Firefox and webpack.

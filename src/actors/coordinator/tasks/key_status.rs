@@ -2,7 +2,7 @@
 
 use super::{TaskError, TasksHandle};
 use crate::coordinator::circuits::{needs_check, needs_input_list, owner_of};
-use crate::runtime::Party;
+use crate::runtime::QuotaOwner;
 use zkpnet_base::finding::Finding;
 use zkpnet_ledger::{Circuit, CircuitId, Ledger, TenantId};
 
@@ -10,7 +10,7 @@ use zkpnet_ledger::{Circuit, CircuitId, Ledger, TenantId};
 const NAMED_MAX: usize = 20;
 
 /// What users should know about a circuit's key.
-pub struct KeyStanding {
+pub struct KeyStatus {
     pub is_refused: bool,
     pub needs_check: bool,
     /// Why the key has no better origin.
@@ -36,7 +36,7 @@ impl TasksHandle {
             ledger.circuit(circuit).is_none() && ledger.user_circuit(circuit).is_none()
         };
         if self.parts.requirements.built_in_dev_keys
-            || owner_of(circuit) != Party::Node
+            || owner_of(circuit) != QuotaOwner::Node
             || !self.parts.raft.with_ledger(is_keyless)
         {
             return Ok(());
@@ -52,8 +52,8 @@ impl TasksHandle {
     }
 
     /// `has_points` says that the key's file is known to have prepared points.
-    pub fn key_standing(&self, key: Option<&Circuit>, has_points: bool) -> KeyStanding {
-        self.parts.raft.with_ledger(|ledger| KeyStanding {
+    pub fn key_status(&self, key: Option<&Circuit>, has_points: bool) -> KeyStatus {
+        self.parts.raft.with_ledger(|ledger| KeyStatus {
             is_refused: !self.parts.requirements.accepts(key),
             needs_check: key.is_some_and(|key| needs_check(ledger, key, has_points)),
             remark: key.and_then(|key| ledger.key_report(key)?.remark.clone()),
@@ -63,13 +63,14 @@ impl TasksHandle {
     /// The findings about the keys and circuits of all tenants. Only operators may get their names.
     pub fn key_findings(&self, with_names: bool) -> Vec<Finding> {
         self.parts.raft.with_ledger(|ledger| {
-            let list = |what: &str, is_it: &dyn Fn(&Circuit) -> bool| {
-                let all: Vec<_> = ledger.circuits().filter(|key| is_it(key)).collect();
+            let list = |what: &str, is_wanted: &dyn Fn(&Circuit) -> bool| {
+                let all: Vec<_> = ledger.circuits().filter(|key| is_wanted(key)).collect();
                 let whose = if with_names { names(ledger, &all) } else { "some circuits".into() };
                 (!all.is_empty()).then(|| format!("{what} of {whose}"))
             };
             let refused = |what, is_built_in: bool| {
-                let is_of_kind = |key: &Circuit| (owner_of(&key.id) == Party::Node) == is_built_in;
+                let is_of_kind =
+                    |key: &Circuit| (owner_of(&key.id) == QuotaOwner::Node) == is_built_in;
                 list(what, &|key| !self.parts.requirements.accepts(Some(key)) && is_of_kind(key))
             };
             let unchecked = "only an earlier release has checked the ceremony";

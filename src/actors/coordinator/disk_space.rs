@@ -42,7 +42,7 @@ pub struct Shortage {
 
 /// The result of the last check. Clones share it. The checks end when the last clone is dropped.
 #[derive(Clone, Debug)]
-pub struct DiskRoom(Arc<Shared>);
+pub struct DiskSpace(Arc<Shared>);
 
 #[derive(Debug)]
 struct Shared {
@@ -51,16 +51,16 @@ struct Shared {
     short: AtomicU64,
 }
 
-impl DiskRoom {
+impl DiskSpace {
     /// Checks the free space now, and then again after every `every`. With a minimum of 0 there are
     /// no checks.
     pub fn watch(free_bytes_min: u64, every: Duration, mut probe: Probe) -> io::Result<Self> {
-        let (room, watched) = Self::new(free_bytes_min, &mut probe);
+        let (capacity, watched) = Self::new(free_bytes_min, &mut probe);
         if let Some(watched) = watched {
             let look = move || look_on(&watched, every, &mut probe, &|| true);
             std::thread::Builder::new().name(THREAD.to_owned()).spawn(look)?;
         }
-        Ok(room)
+        Ok(capacity)
     }
 
     /// Like [`Self::watch`], with a thread that is supervised and stops with `loops`.
@@ -69,14 +69,14 @@ impl DiskRoom {
         free_bytes_min: u64,
         mut probe: impl FnMut() -> Option<u64> + Clone + Send + 'static,
     ) -> Self {
-        let (room, watched) = Self::new(free_bytes_min, &mut probe);
+        let (capacity, watched) = Self::new(free_bytes_min, &mut probe);
         if let Some(watched) = watched {
             loops.spawn_thread(THREAD, move |is_wanted| {
                 look_on(&watched, LOOK_EVERY, &mut probe, is_wanted);
                 Ok(())
             });
         }
-        room
+        capacity
     }
 
     /// Makes the first check. Also returns what later checks must update, if there are any.
@@ -139,12 +139,12 @@ impl Shared {
 
 /// A shortage begins below the minimum, and ends somewhat above it.
 const fn is_short(was_short: bool, free: u64, least: u64) -> bool {
-    let enough = if was_short { enough_room(least) } else { least };
+    let enough = if was_short { enough_capacity(least) } else { least };
     free < enough
 }
 
 /// The free space that ends a shortage.
-pub const fn enough_room(free_bytes_min: u64) -> u64 {
+pub const fn enough_capacity(free_bytes_min: u64) -> u64 {
     free_bytes_min.saturating_add(free_bytes_min / SLACK_SHARE)
 }
 
@@ -169,8 +169,8 @@ mod tests {
             let free_bytes = shared.short.load(Ordering::Relaxed);
             assert_eq!((free_bytes != ENOUGH).then_some(free_bytes), expected);
         }
-        let room = DiskRoom::watch(0, LOOK_EVERY, Box::new(|| Some(0))).unwrap();
-        assert_eq!(room.shortage(), None);
+        let capacity = DiskSpace::watch(0, LOOK_EVERY, Box::new(|| Some(0))).unwrap();
+        assert_eq!(capacity.shortage(), None);
     }
 
     #[test]
@@ -178,9 +178,9 @@ mod tests {
         let counted = Arc::new(());
         let held = Arc::clone(&counted);
         let probe: Probe = Box::new(move || Some(Arc::strong_count(&held) as u64));
-        let room = DiskRoom::watch(1, Duration::from_millis(5), probe).unwrap();
-        let other = room.clone();
-        drop(room);
+        let capacity = DiskSpace::watch(1, Duration::from_millis(5), probe).unwrap();
+        let other = capacity.clone();
+        drop(capacity);
         assert_eq!(other.shortage(), None);
         drop(other);
         let deadline = std::time::Instant::now() + Duration::from_secs(10);

@@ -5,14 +5,14 @@
 use std::rc::Rc;
 
 /// The connection of a request.
-pub(super) trait Departure {
+pub(super) trait Disconnect {
     /// Ends the request in progress as soon as its client is known to have left.
     fn end_with_client(&self);
 }
 
 tokio::task_local! {
     /// The connection of the request whose handler runs.
-    pub(super) static CONNECTION: Rc<dyn Departure>;
+    pub(super) static CONNECTION: Rc<dyn Disconnect>;
 }
 
 /// The handler that calls this may be dropped at any later `await`.

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# Fails if a program obeys PLANTED_BUG (src/planted), as a build with debug assertions does.
+# Fails if a program obeys PLANTED_BUG (src/failpoints), as a build with debug assertions does.
 # With the defect `forgotten-key`, a restarted node makes a second task for a repeated request.
 #
-#   scripts/ci/unplanted.sh PROGRAM
+#   scripts/ci/no-failpoints.sh PROGRAM
 set -euo pipefail
 [ $# = 1 ] || { echo "usage: $0 PROGRAM" >&2; exit 2; }
 program=$(realpath "$1")

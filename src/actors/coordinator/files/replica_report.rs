@@ -20,7 +20,7 @@ const ASKED_AGAIN_MAX: usize = 4;
 const ASK_AGAIN_AFTER: Duration = Duration::from_millis(500);
 
 #[derive(Debug)]
-pub struct Census {
+pub struct ReplicaReport {
     /// How many blobs are required.
     pub required: usize,
     pub members: Vec<MemberFiles>,
@@ -58,7 +58,7 @@ impl MemberFiles {
     }
 }
 
-impl Census {
+impl ReplicaReport {
     /// The blobs that no member has, of those that answered.
     pub fn nowhere(&self) -> Vec<UsedBlob> {
         self.lacked_by_all_but(None).unwrap_or_default()
@@ -68,15 +68,18 @@ impl Census {
     /// answer. `None` if no other member answered.
     pub(crate) fn last_copies_on(&self, node: NodeId) -> Option<Vec<UsedBlob>> {
         let own = self.members.iter().filter(|member| member.node == node);
-        let lacked: BTreeSet<BlobId> = own.flat_map(MemberFiles::lacks).map(|it| it.id).collect();
+        let lacked: BTreeSet<BlobId> =
+            own.flat_map(MemberFiles::lacks).map(|blob| blob.id).collect();
         let mut last = self.lacked_by_all_but(Some(node))?;
         last.retain(|blob| !lacked.contains(&blob.id));
         Some(last)
     }
 
     fn lacked_by_all_but(&self, node: Option<NodeId>) -> Option<Vec<UsedBlob>> {
-        let mut counted =
-            self.members.iter().filter(|it| it.error.is_none() && Some(it.node) != node);
+        let mut counted = self
+            .members
+            .iter()
+            .filter(|member| member.error.is_none() && Some(member.node) != node);
         let mut blobs: Vec<UsedBlob> = counted.next()?.lacks().cloned().collect();
         for member in counted {
             let lacked: BTreeSet<BlobId> = member.lacks().map(|blob| blob.id).collect();
@@ -89,8 +92,8 @@ impl Census {
 /// What a member lacks, or why that is unknown.
 type StockResponse = Result<Stock, BlobError>;
 
-fn lacked(answer: &StockResponse) -> Vec<BlobId> {
-    answer.iter().flat_map(|stock| stock.missing.iter().chain(&stock.damaged)).copied().collect()
+fn lacked(response: &StockResponse) -> Vec<BlobId> {
+    response.iter().flat_map(|stock| stock.missing.iter().chain(&stock.damaged)).copied().collect()
 }
 
 impl Blobs {
@@ -98,21 +101,21 @@ impl Blobs {
     ///
     /// # Errors
     /// Fails if no leader confirms that this node's ledger is current.
-    pub(crate) async fn census(
+    pub(crate) async fn replica_report(
         &self,
         members: Vec<(NodeId, String, bool)>,
-    ) -> Result<Census, BlobError> {
+    ) -> Result<ReplicaReport, BlobError> {
         let required = self.required().await?;
         let of_bucket = async {
             let Some(link) = self.peers.bucket() else { return Ok(None) };
-            self.census_of_bucket(link, &required).await.map(Some)
+            self.replica_report_of_bucket(link, &required).await.map(Some)
         };
-        let (census, bucket) =
-            tokio::join!(self.census_of_members(members, required.clone()), of_bucket);
-        Ok(Census { bucket: bucket?, ..census? })
+        let (replica_report, bucket) =
+            tokio::join!(self.replica_report_of_members(members, required.clone()), of_bucket);
+        Ok(ReplicaReport { bucket: bucket?, ..replica_report? })
     }
 
-    async fn census_of_bucket(
+    async fn replica_report_of_bucket(
         &self,
         link: &BucketLink,
         required: &BTreeSet<BlobId>,
@@ -139,50 +142,56 @@ impl Blobs {
         Ok(files)
     }
 
-    async fn census_of_members(
+    async fn replica_report_of_members(
         &self,
         members: Vec<(NodeId, String, bool)>,
         mut required: BTreeSet<BlobId>,
-    ) -> Result<Census, BlobError> {
+    ) -> Result<ReplicaReport, BlobError> {
         // Until a member has answered, it counts as lacking everything.
         let unasked = |is_reachable: bool| match is_reachable {
             true => Ok(Stock { missing: required.iter().copied().collect(), damaged: Vec::new() }),
             false => Err(TransferError::Silent.into()),
         };
-        let mut answers: Vec<StockResponse> =
+        let mut responses: Vec<StockResponse> =
             members.iter().map(|member| unasked(member.2)).collect();
         let is_complete =
-            |answers: &[StockResponse]| answers.iter().all(|it| lacked(it).is_empty());
+            |responses: &[StockResponse]| responses.iter().all(|stock| lacked(stock).is_empty());
         for round in 0..=ASKED_AGAIN_MAX {
             if round > 0 {
                 tokio::time::sleep(ASK_AGAIN_AFTER).await;
             }
-            let asked = members.iter().zip(answers).map(|(it, last)| self.ask_again(it.0, last));
-            answers = join_all(asked).await;
-            if !is_complete(&answers) {
+            let asked =
+                members.iter().zip(responses).map(|(member, last)| self.ask_again(member.0, last));
+            responses = join_all(asked).await;
+            if !is_complete(&responses) {
                 // A member deletes a blob when its task has ended, which this node may learn later.
                 required = self.required().await?;
-                for stock in answers.iter_mut().flatten() {
+                for stock in responses.iter_mut().flatten() {
                     stock.missing.retain(|id| required.contains(id));
                     stock.damaged.retain(|id| required.contains(id));
                 }
             }
-            if is_complete(&answers) {
+            if is_complete(&responses) {
                 break;
             }
         }
-        let lacking = answers.iter().flat_map(lacked).map(|id| id.digest).collect();
+        let lacking = responses.iter().flat_map(lacked).map(|id| id.digest).collect();
         let users = self.users(&lacking).await?;
         let used = |ids: Vec<BlobId>| -> Vec<UsedBlob> {
             ids.iter().filter_map(|id| users.get(&id.digest).cloned()).collect()
         };
-        let members = members.into_iter().zip(answers).map(|((node, name, _), answer)| {
-            let error = answer.as_ref().err().map(ToString::to_string);
-            let Stock { missing, damaged } = answer.unwrap_or_default();
+        let members = members.into_iter().zip(responses).map(|((node, name, _), response)| {
+            let error = response.as_ref().err().map(ToString::to_string);
+            let Stock { missing, damaged } = response.unwrap_or_default();
             MemberFiles { node, name, error, missing: used(missing), damaged: used(damaged) }
         });
         let lost = self.raft.with_ledger(UsedBlob::lost);
-        Ok(Census { required: required.len(), members: members.collect(), lost, bucket: None })
+        Ok(ReplicaReport {
+            required: required.len(),
+            members: members.collect(),
+            lost,
+            bucket: None,
+        })
     }
 
     /// The required blobs of a current ledger.
@@ -198,8 +207,8 @@ impl Blobs {
         if blobs.is_empty() {
             return last;
         }
-        let answer = tokio::time::timeout(STOCK_LIMIT, self.peers.stock(member, &blobs)).await;
-        answer.unwrap_or_else(|_| Err(TransferError::SlowList.into()))
+        let response = tokio::time::timeout(STOCK_LIMIT, self.peers.stock(member, &blobs)).await;
+        response.unwrap_or_else(|_| Err(TransferError::SlowList.into()))
     }
 
     /// A user of each of these blobs, also under earlier rules.

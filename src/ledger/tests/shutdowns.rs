@@ -49,7 +49,7 @@ fn the_archive_learns_of_the_end_before_the_record_is_deleted() {
     retire(&mut world, worker(), 11).unwrap();
     assert_eq!(world.ledger.workers().count(), 0);
     let (position, last) = world.ledger.outbox(9).pop().unwrap();
-    assert!(matches!(last, OutboxContent::Worker(it) if it.state == WorkerState::Left));
+    assert!(matches!(last, OutboxContent::Worker(record) if record.state == WorkerState::Left));
     world.done(Command::Archived { term: TERM, position });
     assert_eq!(world.ledger.worker(&worker()), None);
 }
@@ -65,7 +65,7 @@ fn a_program_outlasts_its_workers_in_one_record() {
     world.lose(1);
     world.live(world.ledger.policy().retention_age_ms + 1);
     let ledger = world.restored().unwrap();
-    let stored = ledger.records().filter(|it| matches!(it, Record::Worker(_)));
+    let stored = ledger.records().filter(|record| matches!(record, Record::Worker(_)));
     assert_eq!((ledger.workers().count(), stored.count()), (0, 2));
     assert_eq!(ledger.next_sweep_at(), None);
     let tenant = TenantName::new("default").unwrap();

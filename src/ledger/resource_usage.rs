@@ -8,7 +8,7 @@ use super::ids::{Attempt, CircuitId, TaskId, TenantId, Term, WorkerId};
 use super::outcome::{Decision, Effects, Reply, require};
 use super::record::{OutboxItem, RecordKey, UnmeasuredAttempt};
 use super::state::Ledger;
-use super::task::{AttemptEnd, AttemptRecord, Effort, Task, TaskState};
+use super::task::{AttemptEnd, AttemptRecord, ResourceUsage, Task, TaskState};
 use super::usage_table::UsageTotals;
 
 /// A worker stops within seconds when its task has ended. It may then have to wait for a leader.
@@ -42,15 +42,15 @@ impl Ledger {
         self.note_device(report);
         match report.end {
             Reported::Nothing => self.advance_now(report.at),
-            _ => _ = self.execute(term, &report.without_effort(), effects)?,
+            _ => _ = self.execute(term, &report.without_resource_usage(), effects)?,
         }
-        let AttemptReport { task, attempt, worker, effort, .. } = report;
+        let AttemptReport { task, attempt, worker, resource_usage, .. } = report;
         let payer = match self.tasks.contains_key(task) {
-            true => self.charge_task(*task, *attempt, worker, *effort, effects),
+            true => self.charge_task(*task, *attempt, worker, *resource_usage, effects),
             false => self.settle_deleted(*task, *attempt, worker, effects),
         };
         if let Some((tenant, circuit)) = payer {
-            let Effort { cpu_us, gpu_us, .. } = *effort;
+            let ResourceUsage { cpu_us, gpu_us, .. } = *resource_usage;
             let totals = UsageTotals { cpu_us, gpu_us, ..UsageTotals::default() };
             self.add_usage(tenant, circuit, totals, effects);
         }
@@ -63,22 +63,23 @@ impl Ledger {
         id: TaskId,
         attempt: Attempt,
         worker: &WorkerId,
-        effort: Effort,
+        resource_usage: ResourceUsage,
         effects: &mut Effects,
     ) -> Option<(TenantId, CircuitId)> {
         // No index depends on these fields.
         let task = &mut **self.tasks.get_mut(&id)?;
-        let is_it = |record: &AttemptRecord| record.attempt == attempt && record.worker == *worker;
-        if !task.attempts.iter().any(is_it) || task.measured.contains(&attempt) {
+        let is_wanted =
+            |record: &AttemptRecord| record.attempt == attempt && record.worker == *worker;
+        if !task.attempts.iter().any(is_wanted) || task.measured.contains(&attempt) {
             return None;
         }
         task.measured.retain(|known| task.attempts.iter().any(|record| record.attempt == *known));
         task.measured.reserve_exact(1);
         task.measured.push(attempt);
-        task.cpu_us = Some(task.cpu_us.unwrap_or(0).saturating_add(effort.cpu_us));
-        task.gpu_us = task.gpu_us.saturating_add(effort.gpu_us);
-        if task.deciding_attempt().is_some_and(is_it) {
-            task.steps = Some(effort.steps);
+        task.cpu_us = Some(task.cpu_us.unwrap_or(0).saturating_add(resource_usage.cpu_us));
+        task.gpu_us = task.gpu_us.saturating_add(resource_usage.gpu_us);
+        if task.deciding_attempt().is_some_and(is_wanted) {
+            task.steps = Some(resource_usage.steps);
         }
         effects.touched.insert(RecordKey::Task(id));
         let payer = (task.tenant, task.circuit.clone());

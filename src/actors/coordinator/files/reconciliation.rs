@@ -20,7 +20,7 @@ pub(super) struct MissingBlob {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Survey {
+pub(super) struct Reconciliation {
     /// How many blobs circuits and open tasks require.
     pub(super) required: usize,
     /// How many blobs are listed as lost.
@@ -28,31 +28,34 @@ pub(super) struct Survey {
     /// Whether no other coordinator uses the folder.
     pub(super) is_alone: bool,
     /// Why further blobs may be needed, and none is deleted.
-    pub(super) hindrance: Option<BlobError>,
+    pub(super) blocker: Option<BlobError>,
     pub(super) lacks: Vec<MissingBlob>,
 }
 
 impl Blobs {
     /// Finds what this node lacks, and deletes what the ledger has released.
-    pub(super) async fn survey(&self, presence: Arc<Presence>) -> Result<Survey, BlobError> {
+    pub(super) async fn reconcile(
+        &self,
+        presence: Arc<Presence>,
+    ) -> Result<Reconciliation, BlobError> {
         let list = move |store: &Store| {
             // An unfinished upload must not keep the disk too full for tasks.
-            let _ = store.make_room_for_upload(1);
+            let _ = store.make_space_for_upload(1);
             store.list().map(|listing| (listing, presence.is_alone()))
         };
         let (listing, is_alone) = self.peers.with_store(list).await??;
         if let Some(link) = self.peers.bucket() {
             link.knowledge().is_alone = is_alone;
         }
-        let (needed, hindrance) = self.needed_as_far_as_known().await;
+        let (needed, blocker) = self.needed_as_far_as_known().await;
         if is_alone {
             self.convert_keys(&needed).await?;
         }
-        let survey = Survey {
+        let reconciliation = Reconciliation {
             required: needed.values().filter(|blob| blob.need == Need::Required).count(),
             lost: self.raft.with_ledger(|ledger| ledger.lost_blobs().count()),
             is_alone,
-            hindrance,
+            blocker,
             lacks: self.lacks(&listing.entries, &needed).await?,
         };
         if is_alone && listing.entries.iter().any(|entry| is_left_over(entry, &needed)) {
@@ -61,7 +64,7 @@ impl Blobs {
                 tracing::debug!(%error, "released files are not deleted now");
             }
         }
-        Ok(survey)
+        Ok(reconciliation)
     }
 
     /// Makes blobs of the needed keys that are here only as pairs of files.
@@ -85,7 +88,8 @@ impl Blobs {
     ) -> Result<Vec<MissingBlob>, BlobError> {
         let complete = entries.iter().filter(|entry| matches!(entry.name, Name::Complete(_)));
         let here: BTreeSet<Digest> = complete.filter_map(|entry| entry.name.digest()).collect();
-        let is_cache = self.peers.bucket().is_some_and(|it| !matches!(it.home(), Home::Disks(_)));
+        let is_cache =
+            self.peers.bucket().is_some_and(|link| !matches!(link.home(), Home::Disks(_)));
         let is_unseen = |blob: &&NeededBlob| {
             blob.need > Need::Kept
                 && (blob.id.kind == BlobKind::BellmanKey
@@ -113,7 +117,8 @@ impl Blobs {
         if !knows_all {
             let files = entries.iter().filter_map(|entry| entry.name.digest()).collect();
             let ended = self.inputs_of_ended_tasks(files).await?;
-            entries.retain(|entry| entry.name.digest().is_none_or(|it| ended.contains(&it)));
+            entries
+                .retain(|entry| entry.name.digest().is_none_or(|digest| ended.contains(&digest)));
         } else if self.raft.with_ledger(|ledger| ledger.staged(FIRST_DAY.key).is_some()) {
             let files = entries.iter().filter_map(|entry| entry.name.digest()).collect();
             let mut released = self.inputs_and_points(files).await?;
@@ -124,7 +129,7 @@ impl Blobs {
                     .extend(keys.filter(|id| id.kind == BlobKind::BellmanKey).map(|id| id.digest));
             });
             entries.retain(
-                |entry| !matches!(entry.name, Name::Complete(it) if !released.contains(&it)),
+                |entry| !matches!(entry.name, Name::Complete(digest) if !released.contains(&digest)),
             );
         }
         let delete = move || {
@@ -147,7 +152,10 @@ impl Blobs {
         self.accept_losses_of_restore().await?;
         let (abandoned, lost) = self.raft.with_ledger(|ledger| {
             let of_circuits = ledger.lost_blobs().filter(|lost| lost.task.is_none());
-            (ledger.abandoned_inputs(term), of_circuits.map(|it| it.id).collect::<Vec<BlobId>>())
+            (
+                ledger.abandoned_inputs(term),
+                of_circuits.map(|blob| blob.id).collect::<Vec<BlobId>>(),
+            )
         });
         if !abandoned.is_empty() {
             self.propose(BlobCommand::Release(abandoned)).await?;

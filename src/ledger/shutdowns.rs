@@ -17,7 +17,7 @@ impl Ledger {
         session: u64,
         effects: &mut Effects,
     ) -> Decision {
-        require(self.rules.has_departures())?;
+        require(self.rules.has_shutdowns())?;
         let incarnation = match self.workers.get(id).filter(|worker| !worker.has_left()) {
             Some(worker) if worker.session == session => worker.incarnation,
             Some(_) => return Err(Rejection::StaleIncarnation(id.clone())),

@@ -17,22 +17,22 @@ const EVERY: Duration = Duration::from_secs(10);
 /// The same while more old tasks remain than one call deletes.
 const AGAIN: Duration = Duration::from_millis(500);
 /// The first pause after a failure. Each further failure doubles it.
-const UPKEEP_BACKOFF_MIN: Duration = Duration::from_secs(1);
+const MAINTENANCE_BACKOFF_MIN: Duration = Duration::from_secs(1);
 /// The longest pause. A right that was granted to the role takes effect within this time.
-const UPKEEP_BACKOFF_MAX: Duration = Duration::from_secs(60);
+const MAINTENANCE_BACKOFF_MAX: Duration = Duration::from_secs(60);
 /// By how much each success raises the limit of rows again, after a slow server has lowered it.
 const ROWS_STEP: u32 = ArchiveStore::RETENTION_ROWS_MAX / 20;
 
 /// When the upkeep is due, and how many rows it may delete at once.
 #[derive(Debug)]
-pub(super) struct UpkeepSchedule {
+pub(super) struct MaintenanceSchedule {
     due_at: Instant,
     is_busy: bool,
     failures: u32,
     rows_max: u32,
 }
 
-impl UpkeepSchedule {
+impl MaintenanceSchedule {
     pub(super) const fn new(now: Instant) -> Self {
         Self {
             due_at: now,
@@ -63,9 +63,9 @@ impl UpkeepSchedule {
                     self.rows_max = (self.rows_max / 2).max(1);
                 }
                 self.failures = self.failures.saturating_add(1);
-                UPKEEP_BACKOFF_MIN
+                MAINTENANCE_BACKOFF_MIN
                     .saturating_mul(1 << self.failures.min(8).saturating_sub(1))
-                    .min(UPKEEP_BACKOFF_MAX)
+                    .min(MAINTENANCE_BACKOFF_MAX)
             }
         };
         self.due_at = now + pause;
@@ -125,8 +125,7 @@ impl Parts {
                 version: report.map(|report| report.version.clone()).unwrap_or_default(),
                 name: member.name,
                 raft_address: member.address,
-                role: if member.standing == MemberRole::Voter { "voter" } else { "learner" }
-                    .to_owned(),
+                role: if member.role == MemberRole::Voter { "voter" } else { "learner" }.to_owned(),
                 is_leader: leader == Some(member.id),
                 term,
             }
@@ -154,13 +153,13 @@ mod tests {
     #[test]
     fn a_server_that_is_too_slow_is_asked_for_fewer_rows_until_it_is_not() {
         let now = Instant::now();
-        let mut schedule = UpkeepSchedule::new(now);
+        let mut schedule = MaintenanceSchedule::new(now);
         let mut asked = Vec::new();
         let mut at = now;
         for _ in 0..12 {
             asked.push(schedule.begin(at).unwrap());
             schedule.end(at, &too_slow());
-            at += UPKEEP_BACKOFF_MAX;
+            at += MAINTENANCE_BACKOFF_MAX;
         }
         assert_eq!(asked[..3], [1_000, 500, 250]);
         assert_eq!(asked.last(), Some(&1), "one row is always asked for");
@@ -175,7 +174,7 @@ mod tests {
     #[test]
     fn failures_make_the_pauses_longer_and_a_success_ends_that() {
         let now = Instant::now();
-        let mut schedule = UpkeepSchedule::new(now);
+        let mut schedule = MaintenanceSchedule::new(now);
         let refused = Err(ArchiveError::Rejected { operation: "x", detail: String::new() });
         let mut pauses = Vec::new();
         for _ in 0..8 {
@@ -199,10 +198,10 @@ mod tests {
         schedule.hurry_for_test(now);
         schedule.begin(now).unwrap();
         schedule.end(now, &refused);
-        assert_eq!(schedule.due_in(now), Some(UPKEEP_BACKOFF_MIN));
+        assert_eq!(schedule.due_in(now), Some(MAINTENANCE_BACKOFF_MIN));
     }
 
-    impl UpkeepSchedule {
+    impl MaintenanceSchedule {
         /// Pretends that the pause has passed.
         fn hurry_for_test(&mut self, now: Instant) {
             self.due_at = now;

@@ -44,9 +44,12 @@ impl CircuitService {
     }
 
     fn is_running(&self, job: &PreparationJob) -> bool {
-        let is_it = |it: &Preparation| it.job == *job && it.holder().is_some();
+        let is_wanted =
+            |preparation: &Preparation| preparation.job == *job && preparation.holder().is_some();
         leading_term(&self.raft.leadership()).is_some()
-            && self.raft.with_ledger(|ledger| ledger.preparation(&job.circuit).is_some_and(is_it))
+            && self
+                .raft
+                .with_ledger(|ledger| ledger.preparation(&job.circuit).is_some_and(is_wanted))
     }
 
     async fn end_abandoned(&self) {
@@ -56,12 +59,13 @@ impl CircuitService {
             for preparation in &all {
                 let Some((worker, session)) = preparation.holder() else { continue };
                 let is_there = self.raft.with_ledger(|ledger| ledger.is_running(worker, session));
-                let read = |it: &mut Attempt| {
-                    if is_there || it.is_received {
-                        it.seen = Instant::now();
+                let read = |attempt: &mut Attempt| {
+                    if is_there || attempt.is_received {
+                        attempt.seen = Instant::now();
                     }
-                    let is_gone = it.seen.elapsed() > (it.seen - it.since) / GRACE_ONE_IN;
-                    (it.since.elapsed(), is_gone && !is_there && !it.is_received)
+                    let is_gone =
+                        attempt.seen.elapsed() > (attempt.seen - attempt.since) / GRACE_ONE_IN;
+                    (attempt.since.elapsed(), is_gone && !is_there && !attempt.is_received)
                 };
                 let cause = match self.with_attempt(&preparation.job, read) {
                     (age, _) if age > ATTEMPT_LIMIT => "the worker did not finish within a day",
@@ -101,8 +105,11 @@ impl CircuitService {
         let thread = CpuPool::fair("points-check", 1, 1);
         loop {
             for Preparation { job, .. } in self.next_round().await {
-                let received = |it: &Attempt| {
-                    let pin = it.points.as_ref().filter(|_| it.job == job && it.is_received)?;
+                let received = |attempt: &Attempt| {
+                    let pin = attempt
+                        .points
+                        .as_ref()
+                        .filter(|_| attempt.job == job && attempt.is_received)?;
                     Some(self.files.pin(pin.digest()))
                 };
                 let points = self.attempts.lock().get(&job.circuit).and_then(received);
@@ -128,18 +135,21 @@ impl CircuitService {
         points: &Pin,
         thread: &CpuPool,
     ) -> Result<Result<Option<String>, LoadError>, CircuitError> {
-        let party = owner_of(&job.circuit);
-        let peers = self.blobs.peers().acting_for(party);
+        let quota_owner = owner_of(&job.circuit);
+        let peers = self.blobs.peers().acting_for(quota_owner);
         let key = peers.open(BlobId::file(job.key)).await?;
         let r1cs = match job.r1cs() {
             Some(digest) => Some(peers.open(BlobId::file(digest)).await?),
             None => None,
         };
-        let (points, guard) = (points.path(), StopOnDrop(Stop::new()));
+        let points = points.path();
+        let guard = StopOnDrop(Stop::new());
         let stop = guard.0.clone();
         let check = move || {
-            let (key, r1cs) = (key.path(), r1cs.as_ref().map(Pin::path));
-            let [size, free] = memory().map_or([u64::MAX; 2], |it| [it.size_bytes, it.free_bytes]);
+            let key = key.path();
+            let r1cs = r1cs.as_ref().map(Pin::path);
+            let [size, free] =
+                memory().map_or([u64::MAX; 2], |memory| [memory.size_bytes, memory.free_bytes]);
             require_memory_to_check_points(&key, &points, size)?;
             // Other work may have the memory only for a while.
             if let Err(refusal) = require_memory_to_check_points(&key, &points, free) {
@@ -147,7 +157,9 @@ impl CircuitService {
             }
             let work = || check_points(&key, r1cs.as_deref(), &points, &stop);
             // Nobody waits for this, so it leaves the other cores to requests.
-            on_own_threads("points-check", party, 1, work).unwrap_or_else(|_| work()).map(|()| None)
+            on_own_threads("points-check", quota_owner, 1, work)
+                .unwrap_or_else(|_| work())
+                .map(|()| None)
         };
         match thread.run(check).await {
             Err(JobError::Panicked(_)) => Ok(Err(LoadError::new("zkey", "their check has failed"))),

@@ -20,9 +20,9 @@ const GIVE_BACK_LIMIT: Duration = Duration::from_secs(3);
 /// The worker's notice, and when it was given. The handle sets it, so that an actor that is just
 /// being rebuilt sees it, too.
 #[derive(Clone, Default)]
-pub(super) struct Departure(Arc<Mutex<Option<(Notice, Instant)>>>);
+pub(super) struct Shutdown(Arc<Mutex<Option<(Notice, Instant)>>>);
 
-impl Departure {
+impl Shutdown {
     fn set(&self, notice: Notice) {
         *self.0.lock() = Some((notice, Instant::now()));
     }
@@ -49,7 +49,7 @@ impl SessionHandle {
     /// current ones are proved and acknowledged. What is left then is returned.
     pub async fn drain(&self, grace: Duration) {
         let began = Instant::now();
-        self.departure.set(Notice::Within(grace));
+        self.shutdown.set(Notice::Within(grace));
         // The answer means that all earlier orders are in the list of held leases. Without one, the
         // rebuilt session makes the announcement.
         if let Ok(Some(announcement)) = self.address.ask(Announce, GIVE_BACK_LIMIT).await
@@ -68,7 +68,7 @@ impl SessionHandle {
 
     /// Takes the worker off the cluster's list for good. Waits for at most `limit`.
     pub async fn leave(&self, limit: Duration) {
-        self.departure.set(Notice::Gone);
+        self.shutdown.set(Notice::Gone);
         let leave = async {
             // A registration that is under way would put the worker on the list again.
             self.registered().await;
@@ -91,14 +91,16 @@ impl SessionHandle {
 impl Session {
     /// If this worker stops, announces that until the coordinator accepts or refuses it. A later
     /// registration repeats the announcement. Returns the task that announces, if any.
-    pub(super) fn announce_departure(&self) -> Option<JoinHandle<()>> {
-        let incarnation = self.state.borrow().filter(|_| self.departure.has_begun())?;
-        let (worker, session) = (self.profile.worker.clone(), self.number);
+    pub(super) fn announce_shutdown(&self) -> Option<JoinHandle<()>> {
+        let incarnation = self.state.borrow().filter(|_| self.shutdown.has_begun())?;
+        let worker = self.profile.worker.clone();
+        let session = self.number;
         let drain = Drain { worker, session, incarnation, notice: Notice::Unknown };
-        let (coordinator, departure) = (Arc::clone(&self.coordinator), self.departure.clone());
+        let coordinator = Arc::clone(&self.coordinator);
+        let shutdown = self.shutdown.clone();
         Some(actix_rt::spawn(async move {
             let mut pause = RETRY_PAUSE;
-            while let Some(notice) = departure.notice() {
+            while let Some(notice) = shutdown.notice() {
                 match coordinator.drain(Drain { notice, ..drain.clone() }).await {
                     Ok(()) | Err(CallError::Refused(_) | CallError::UnknownWorker) => return,
                     Err(error) => tracing::debug!(%error, "announces the drain again"),
@@ -117,7 +119,7 @@ impl Handler<Ask<Announce>> for Session {
     type Result = ();
 
     fn handle(&mut self, ask: Ask<Announce>, _: &mut Self::Context) {
-        ask.reply.send(self.announce_departure());
+        ask.reply.send(self.announce_shutdown());
     }
 }
 
