@@ -206,9 +206,7 @@ impl Ledger {
                 versions.insert(version.after, *version).is_none()
             }
             Record::Blob(record) => self.blobs.insert(record),
-            Record::DeletedTenant(deleted) => {
-                self.deleted_tenants.insert(deleted.id, deleted).is_none()
-            }
+            Record::DeletedTenant(gone) => self.deleted_tenants.insert(gone.id, gone).is_none(),
             Record::Audit(entry) => self.audit.entries.insert(entry.number, entry).is_none(),
             Record::KnownMember(id, member) => self.known_members.insert(id, member).is_none(),
             Record::SignOuts(ended) => self.sign_outs.insert(ended.key, ended).is_none(),

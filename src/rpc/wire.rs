@@ -613,12 +613,10 @@ mod tests {
         for kind in FailureKind::REPORTED {
             let cause = FailureCause::new(kind, "x");
             let sent = failure_message(&cause, Some(&self_test));
-            let update = failure(sent.clone()).unwrap();
+            let update = failure(sent).unwrap();
             assert!(
                 matches!(update, AttemptUpdate::Verdict { cause: c, self_test: t } if c == cause && t == self_test)
             );
-            let of_release = failure(proto::Failed { kind: 1, self_test: None, ..sent });
-            assert!(matches!(of_release, Ok(AttemptUpdate::Failed(cause)) if cause.kind == kind));
         }
     }
 

@@ -7,7 +7,7 @@
 //! |---|---|
 //! | Setup, by a single party | `setup`; ceremonies are in `zkpnet-ceremony` |
 //! | Prove | [`Prover`] is the entry; a [`backend`] computes the sums, from a [`plain_key`] |
-//! | Prove, on the CPU | [`proving_key`] has the steps and calls the MSMs, which can use [`tables`] |
+//! | Prove, on the CPU | [`proving_key`] has the steps, and its MSMs can use [`tables`] |
 //! | Prove, without shared memory | [`shard`] |
 //! | a, b and c for a witness | [`r1cs`] |
 //! | the quotient h | `qap`, with the NTTs of [`domain`]; [`prepared`] keys need fewer NTTs |

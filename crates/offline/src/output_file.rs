@@ -142,7 +142,7 @@ fn check_destination_by_magic(path: &Path, magic: &[u8; 4], kind: &str) -> anyho
     check_destination_for_large_file(path, kind, || Ok(magic.starts_with(&head_of(path, 4)?)))
 }
 
-/// As [`check_destinations`], for [`write_large_file`]. It also tries whether the file can be written.
+/// As [`check_destinations`], for [`write_large_file`]. It also tries to write the file.
 ///
 /// `may_replace` tells whether the file is missing, empty or a `kind`. So arguments in the wrong
 /// order destroy nothing.

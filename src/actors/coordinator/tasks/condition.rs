@@ -154,7 +154,7 @@ impl TasksHandle {
     }
 }
 
-/// The limits of [`Ledger::check_capacity`] that are reached. Tenants below their share still get in.
+/// The reached limits of [`Ledger::check_capacity`]. Tenants below their share still get in.
 fn reached_limits(ledger: &Ledger) -> Vec<Refusal> {
     let policy = ledger.policy();
     let archive = ledger.archive();

@@ -79,7 +79,7 @@ async fn proofs_that_wait_together_are_checked_together_and_each_gets_its_own_an
         Err(CheckError::Refused(refused)) => refused.to_string(),
         other => panic!("{other:?}"),
     };
-    assert_eq!(refused(2), "the proof has 191 bytes, and proofs on bls12-381 have 192");
+    assert_eq!(refused(2), "a proof on bls12-381 has 192 bytes, got 191");
     assert_eq!(refused(4), "point a is not on the curve or not in the subgroup");
     assert_eq!(refused(5), "expected 1 public inputs, got 2");
     // All proofs were checked together, so each has the same share.
