@@ -288,7 +288,7 @@ fn no_memory_that_a_keys_making_gives_back_holds_a_toxic_value() {
 fn no_memory_that_a_contribution_gives_back_holds_its_secrets() {
     use group::{Curve as _, Group as _};
     use zkpnet_algebra::curve::{Curve as _, bls12_381::G1};
-    use zkpnet_algebra::field::{Powers, Prime254 as _};
+    use zkpnet_algebra::field::{Powers, SimdPrimeField as _};
     use zkpnet_algebra::{msm::secret, ntt};
     let _serial = serial();
     let mut rng = ChaCha20Rng::seed_from_u64(7);

@@ -3,7 +3,7 @@
 //! Unknown fields are refused, with the most similar known name as a hint. Errors never repeat a
 //! value, because leaves, indices and paths are secrets.
 
-use crate::json::{Incomplete, Json, RawJson, shown_key};
+use crate::json::{Json, OtherNumber, RawJson, shown_key};
 use std::collections::BTreeMap;
 use zkpnet_config::nearest;
 use zkpnet_proof::Bytes32;
@@ -188,11 +188,11 @@ pub fn array(field: &str, json: Json) -> Result<Vec<Json>, FieldError> {
 /// Reads a whole number that is not negative.
 fn whole_number(field: &str, json: &Json) -> Result<u64, FieldError> {
     match json {
-        Json::Whole(number) => Ok(*number),
-        Json::Incomplete(Incomplete::Negative) => {
+        Json::U64(number) => Ok(*number),
+        Json::OtherNumber(OtherNumber::Negative) => {
             Err(FieldError::new(field, "must not be negative"))
         }
-        Json::Incomplete(Incomplete::Inexact) => Err(FieldError::new(
+        Json::OtherNumber(OtherNumber::Inexact) => Err(FieldError::new(
             field,
             "expected a whole number below 2^64, written without a fraction or an exponent",
         )),

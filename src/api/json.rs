@@ -14,8 +14,8 @@ const SHOWN_KEY_LENGTH_MAX: usize = 40;
 pub enum Json {
     Null,
     Bool(bool),
-    Whole(u64),
-    Incomplete(Incomplete),
+    U64(u64),
+    OtherNumber(OtherNumber),
     Text(String),
     Array(Vec<Json>),
     Object(BTreeMap<String, Json>),
@@ -35,7 +35,7 @@ impl Serialize for RawJson {
 
 /// Why a number is not a whole number of 64 bits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Incomplete {
+pub enum OtherNumber {
     Negative,
     Fraction,
     /// Above `u64::MAX`, or written with an exponent or a zero fraction.
@@ -48,9 +48,9 @@ impl Json {
         match self {
             Self::Null => "null",
             Self::Bool(_) => "a boolean",
-            Self::Whole(_) | Self::Incomplete(Incomplete::Inexact) => "a number",
-            Self::Incomplete(Incomplete::Negative) => "a negative number",
-            Self::Incomplete(Incomplete::Fraction) => "a fraction",
+            Self::U64(_) | Self::OtherNumber(OtherNumber::Inexact) => "a number",
+            Self::OtherNumber(OtherNumber::Negative) => "a negative number",
+            Self::OtherNumber(OtherNumber::Fraction) => "a fraction",
             Self::Text(_) => "a string",
             Self::Array(_) => "an array",
             Self::Object(_) => "an object",

@@ -78,7 +78,7 @@ pub struct BackupService {
     data_key: DataKey,
     fetch: Fetch,
     bucket: Option<(FindBucket, OnDamage)>,
-    capacity: Arc<Semaphore>,
+    permits: Arc<Semaphore>,
     latest: Latest,
 }
 
@@ -163,7 +163,7 @@ impl BackupService {
             data_key,
             fetch: Arc::new(fetch),
             bucket: None,
-            capacity: Arc::new(Semaphore::new(1)),
+            permits: Arc::new(Semaphore::new(1)),
             latest,
         }
     }
@@ -198,7 +198,7 @@ impl BackupService {
         keys: KeysIncluded,
         on_loss: OnLoss,
     ) -> Result<BackupChunks, BackupRefusal> {
-        let permit = self.capacity.clone().try_acquire_owned().map_err(|_| BackupRefusal::Busy)?;
+        let permit = self.permits.clone().try_acquire_owned().map_err(|_| BackupRefusal::Busy)?;
         // This comes first, so that no blob of the image is deleted here.
         let held = self.store.hold();
         let prepared = self.prepare(keys, on_loss).await?;

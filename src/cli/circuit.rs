@@ -9,7 +9,7 @@ use self::replacement::{Replaced, warn_if_key_changed, warn_if_unchecked};
 use super::circuit_files::{CircuitFiles, check_powers};
 use super::client::{CallError, Client, EXCHANGE_TIMEOUT, circuit_path, decode, percent_encode};
 use super::export::{ExportFilesArgs, export_files};
-use super::leader::{MemberService, at_leader_or_gateway, naming_coordinator};
+use super::leader::{CoordinatorArgs, at_leader_or_gateway, with_coordinator_hint};
 use super::output::{cell, printable_lines};
 use super::terminal::Consent;
 use super::transfer::{
@@ -186,7 +186,7 @@ struct ReplaceKeyArgs {
     #[command(flatten)]
     consent: Consent,
     #[command(flatten)]
-    service: MemberService,
+    service: CoordinatorArgs,
 }
 
 pub(super) fn run(args: CircuitArgs) -> Result<ExitStatus, Failure> {
@@ -298,14 +298,14 @@ fn add_files(
         warn_if_key_changed(replaced.verifying_key(), circuit["verifying_key"].as_str());
     }
     args.service.printer().show(&circuit, |circuit: CircuitDocument| {
-        let choice = checking(&circuit).filter(|_| args.check_inputs.is_some());
+        let choice = input_check_summary(&circuit).filter(|_| args.check_inputs.is_some());
         let line = choice.map(|choice| format!("\n  {}", printable(&choice)));
         describe(circuit) + &line.unwrap_or_default()
     })?;
     Ok(ExitStatus::Done)
 }
 
-fn checking(circuit: &CircuitDocument) -> Option<String> {
+fn input_check_summary(circuit: &CircuitDocument) -> Option<String> {
     let outputs = match circuit.outputs_checked {
         Some(true) => "the outputs are checked",
         _ => "the outputs rest on trust in the worker",
@@ -378,7 +378,7 @@ fn show_circuit(args: &KeyArgs) -> Result<ExitStatus, Failure> {
     let circuit = args.service.client()?.get(&circuit_path(&args.circuit), Duration::ZERO)?;
     args.service.printer().show(&circuit, |circuit: CircuitDocument| {
         let facts = [
-            checking(&circuit),
+            input_check_summary(&circuit),
             circuit.version.as_ref().map(|version| format!("version {version}")),
             circuit.verifying_key.as_ref().map(|digest| format!("verifying key {digest}")),
             circuit.constraint_digest.as_ref().map(|digest| format!("digest {digest}")),
@@ -454,14 +454,14 @@ fn replace_key(args: &ReplaceKeyArgs) -> Result<ExitStatus, Failure> {
 
 /// Repeats the request while the leader checks the key.
 fn wait_for_replacement(
-    service: &MemberService,
+    service: &CoordinatorArgs,
     path: &str,
     body: &impl Serialize,
 ) -> Result<Value, Failure> {
     let mut progress = Progress::new("the service checks the key", Duration::ZERO);
     let path = format!("{path}{WITH_PROGRESS}");
     let send = |client: Client| {
-        client.post(&path, &[], body).map_err(|error| naming_coordinator(error, &client))
+        client.post(&path, &[], body).map_err(|error| with_coordinator_hint(error, &client))
     };
     loop {
         match service.at_leader(send) {

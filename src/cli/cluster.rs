@@ -1,7 +1,9 @@
 //! `zkpnet cluster`: shows the members of a cluster and changes them.
 
 use super::cluster_status::{StatusArgs, WaitArgs, status, wait};
-use super::leader::{MemberService, PAGE, RESPONSE_LIMIT, change, change_of, transfer, with_name};
+use super::leader::{
+    CLUSTER_PATH, CoordinatorArgs, REQUEST_TIMEOUT, change, change_of, transfer, with_name,
+};
 use super::terminal::Consent;
 use super::workers::show_workers;
 use super::{ExitStatus, Failure, backup, cluster_files, printable};
@@ -61,13 +63,13 @@ struct ArchiveOffArgs {
     #[command(flatten)]
     consent: Consent,
     #[command(flatten)]
-    service: MemberService,
+    service: CoordinatorArgs,
 }
 
 #[derive(Debug, clap::Args)]
 struct TransferArgs {
     #[command(flatten)]
-    service: MemberService,
+    service: CoordinatorArgs,
     /// The new leader, by name or number
     #[arg(value_name = "MEMBER")]
     to: Option<String>,
@@ -76,7 +78,7 @@ struct TransferArgs {
 #[derive(Debug, clap::Args)]
 struct AddArgs {
     #[command(flatten)]
-    service: MemberService,
+    service: CoordinatorArgs,
     /// The new member's name (its coordinator.id)
     #[arg(value_name = "NAME")]
     member: String,
@@ -91,7 +93,7 @@ struct AddArgs {
 #[derive(Debug, clap::Args)]
 struct MemberArgs {
     #[command(flatten)]
-    service: MemberService,
+    service: CoordinatorArgs,
     /// The member, by name or number
     #[arg(value_name = "MEMBER")]
     member: String,
@@ -112,7 +114,7 @@ struct RemoveArgs {
 #[derive(Debug, clap::Args)]
 pub(super) struct WorkersArgs {
     #[command(flatten)]
-    service: MemberService,
+    service: CoordinatorArgs,
 }
 
 pub(super) fn run(args: ClusterArgs) -> Result<ExitStatus, Failure> {
@@ -160,7 +162,7 @@ fn change_member(action: &str, args: &MemberArgs) -> Result<ExitStatus, Failure>
 fn remove(RemoveArgs { of, accept_loss, consent }: &RemoveArgs) -> Result<ExitStatus, Failure> {
     let client = of.service.client()?;
     let question = || {
-        let cluster = client.read(PAGE, RESPONSE_LIMIT).unwrap_or_default();
+        let cluster = client.read(CLUSTER_PATH, REQUEST_TIMEOUT).unwrap_or_default();
         removal_question(&cluster, &of.member)
     };
     if !consent.is_given(question)? {

@@ -1,7 +1,7 @@
 //! `zkpnet cluster files`: shows which members lack which files, and accepts their loss.
 
 use super::client::decode;
-use super::leader::{MemberService, naming_coordinator};
+use super::leader::{CoordinatorArgs, with_coordinator_hint};
 use super::output::{cell, table_of};
 use super::terminal::Consent;
 use super::{ExitStatus, Failure, printable};
@@ -24,7 +24,7 @@ pub(super) struct FilesArgs {
     #[command(flatten)]
     consent: Consent,
     #[command(flatten)]
-    service: MemberService,
+    service: CoordinatorArgs,
 }
 
 pub(super) fn run(args: &FilesArgs) -> Result<ExitStatus, Failure> {
@@ -36,14 +36,14 @@ pub(super) fn run(args: &FilesArgs) -> Result<ExitStatus, Failure> {
         }
         let response = service.change(|client| {
             let sent = client.post(&format!("{FILES}/accept-loss"), &[], &json!({}));
-            sent.map_err(|error| naming_coordinator(error, client))
+            sent.map_err(|error| with_coordinator_hint(error, client))
         })?;
         service.printer().show(&response, |reply: LossResponse| describe_loss(&reply.loss))?;
         return Ok(ExitStatus::Done);
     }
     let client = service.client()?;
     let response =
-        client.get(FILES, Duration::ZERO).map_err(|error| naming_coordinator(error, &client))?;
+        client.get(FILES, Duration::ZERO).map_err(|error| with_coordinator_hint(error, &client))?;
     service.printer().show(&response, describe)?;
     let FilesResponse { members, bucket, .. } = decode(&response)?;
     let is_whole = members

@@ -1,6 +1,6 @@
 //! `zkpnet cluster move`: records the new address of a member.
 
-use super::leader::{MemberService, change, change_of};
+use super::leader::{CoordinatorArgs, change, change_of};
 use super::{ExitStatus, Failure};
 use zkpnet_api::ChangeRequest;
 
@@ -10,7 +10,7 @@ Stop the member, move its data directory, set its raft.advertise_address, and st
   zkpnet cluster move coordinator-3 10.0.0.13:7000 --server coordinator-1:8090")]
 pub(super) struct MoveArgs {
     #[command(flatten)]
-    service: MemberService,
+    service: CoordinatorArgs,
     /// The member, by name or number
     #[arg(value_name = "MEMBER")]
     member: String,

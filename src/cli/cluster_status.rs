@@ -1,7 +1,7 @@
 //! `zkpnet cluster status` shows how the members are, and `zkpnet cluster wait` repeats its check.
 
 use super::examination::{Examination, HEALTH_LIMIT, examine};
-use super::leader::MemberService;
+use super::leader::CoordinatorArgs;
 use super::output::{cell, table_of};
 use super::{ExitStatus, Failure, print_error, print_note, printable, size_text};
 use serde_json::json;
@@ -18,7 +18,7 @@ pub(super) struct StatusArgs {
     #[arg(long)]
     strict: bool,
     #[command(flatten)]
-    service: MemberService,
+    service: CoordinatorArgs,
 }
 
 pub(super) fn status(args: &StatusArgs) -> Result<ExitStatus, Failure> {
@@ -33,7 +33,7 @@ pub(super) fn status(args: &StatusArgs) -> Result<ExitStatus, Failure> {
 }
 
 fn show(
-    service: &MemberService,
+    service: &CoordinatorArgs,
     Examination { json, page, findings }: &Examination,
     warnings: &[String],
     faults: &[String],
@@ -129,7 +129,7 @@ pub(super) struct WaitArgs {
     #[arg(long, value_name = "TIME", default_value = "5s", value_parser = super::duration)]
     stable_for: Duration,
     #[command(flatten)]
-    service: MemberService,
+    service: CoordinatorArgs,
 }
 
 /// A full queue or a paused worker is no reason: it must not hold up the restart that may cure it.

@@ -19,7 +19,7 @@ use zkpnet_config::{Config, LoadRequest, Loaded, Role, render_effective};
 use zkpnet_sealing::DataKey;
 
 /// The time limit of one request to a node.
-const RESPONSE_LIMIT: Duration = Duration::from_secs(10);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Arguments of `zkpnet config`.
 #[derive(Debug, clap::Args)]
@@ -194,9 +194,9 @@ fn wait(args: &WaitArgs) -> Result<ExitStatus, Failure> {
 /// Why the node does not use its files as they were at `began`, if so.
 fn obstacle(client: &Client, began: Instant) -> Result<Option<String>, CallError> {
     let waited = millis(began.elapsed());
-    let age = client.read::<NodeHealth>("/health", RESPONSE_LIMIT)?.files_checked_ms_ago;
+    let age = client.read::<NodeHealth>("/health", REQUEST_TIMEOUT)?.files_checked_ms_ago;
     // A second request, so that the findings are no older than the age.
-    let health: NodeHealth = client.read("/health", RESPONSE_LIMIT)?;
+    let health: NodeHealth = client.read("/health", REQUEST_TIMEOUT)?;
     let name = health.raft.map(|raft| raft.node_id);
     let own = health
         .findings

@@ -4,7 +4,7 @@ use super::client::decode;
 use super::export::Program;
 use super::list::label;
 use super::paging::with_query;
-use super::submission::{Awaited, poll};
+use super::submission::{CancelOnDrop, poll};
 use super::terminal::Consent;
 use super::{
     ExitStatus, Failure, ServiceArgs, duration, print_line, print_note, print_warning, printable,
@@ -92,7 +92,7 @@ pub(super) struct ChangeArgs {
 }
 
 pub(super) fn count(args: &CountArgs) -> Result<ExitStatus, Failure> {
-    let awaited = Awaited {
+    let awaited = CancelOnDrop {
         activity: "waiting for the tasks",
         path: args.job.path("count", &[]),
         shown_step_max: SHOWN_STEP_MAX,

@@ -1,7 +1,7 @@
 //! `zkpnet keys` and `zkpnet tenant`: API keys, and the tenants they belong to.
 
 use super::client::{CallError, Client, EXCHANGE_TIMEOUT, encode, percent_encode};
-use super::leader::MemberService;
+use super::leader::CoordinatorArgs;
 use super::output::{cell, table_of};
 use super::tenant_settings::{SettingsArgs, describe_settings};
 use super::terminal::Consent;
@@ -52,7 +52,7 @@ struct CreateArgs {
     #[arg(long, value_name = "NAME", conflicts_with = "role")]
     circuit: Option<String>,
     #[command(flatten)]
-    service: MemberService,
+    service: CoordinatorArgs,
 }
 
 #[derive(Debug, clap::Args)]
@@ -61,7 +61,7 @@ struct ListArgs {
     #[arg(long, value_name = "NAME")]
     tenant: Option<String>,
     #[command(flatten)]
-    service: MemberService,
+    service: CoordinatorArgs,
 }
 
 #[derive(Debug, clap::Args)]
@@ -72,7 +72,7 @@ struct RotateArgs {
     #[arg(long, value_name = "TIME", default_value = "24h", value_parser = duration)]
     overlap: Duration,
     #[command(flatten)]
-    service: MemberService,
+    service: CoordinatorArgs,
 }
 
 #[derive(Debug, clap::Args)]
@@ -82,7 +82,7 @@ struct RevokeArgs {
     #[command(flatten)]
     consent: Consent,
     #[command(flatten)]
-    service: MemberService,
+    service: CoordinatorArgs,
 }
 
 /// Arguments of `zkpnet tenant`.
@@ -115,7 +115,7 @@ struct DeleteArgs {
     #[command(flatten)]
     consent: Consent,
     #[command(flatten)]
-    service: MemberService,
+    service: CoordinatorArgs,
 }
 
 #[derive(Debug, clap::Args)]
@@ -124,7 +124,7 @@ struct TenantListArgs {
     #[arg(long)]
     deleted: bool,
     #[command(flatten)]
-    service: MemberService,
+    service: CoordinatorArgs,
 }
 
 #[derive(Debug, clap::Args)]
@@ -146,7 +146,7 @@ struct QuotaArgs {
     #[command(flatten)]
     settings: SettingsArgs,
     #[command(flatten)]
-    service: MemberService,
+    service: CoordinatorArgs,
 }
 
 /// One quota. `None` is no limit.

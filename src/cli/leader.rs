@@ -16,22 +16,22 @@ use zkpnet_base::common::is_usable_address;
 use zkpnet_offline::waiting::Waiting;
 
 /// Path of the page that describes the cluster.
-pub(super) const PAGE: &str = "/api/v1/cluster";
+pub(super) const CLUSTER_PATH: &str = "/api/v1/cluster";
 /// Time limit of a request. It is longer than a coordinator waits for the other members.
-pub(super) const RESPONSE_LIMIT: Duration = Duration::from_secs(5);
+pub(super) const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 /// Maximum number of requests for one change. The first coordinator names the leader. A leader that
 /// is to be removed transfers its leadership and names the next leader. An election may come in
 /// between.
-const ASKED_MAX: usize = 12;
+const ATTEMPTS_MAX: usize = 12;
 /// The pause before a coordinator is asked again. An election takes a few of these pauses.
-const ASK_AGAIN_AFTER: Duration = Duration::from_millis(250);
+const RETRY_DELAY: Duration = Duration::from_millis(250);
 /// For so many pauses, a server is asked again although it names a leader that does not answer. In
 /// that time, a load balancer finds a new leader, and followers replace a lost one.
 const UNREACHED_PAUSES_MAX: u32 = 24;
 
 /// Like `ServiceArgs`, for commands that usually ask a coordinator and not a gateway.
 #[derive(Debug, clap::Args)]
-pub(super) struct MemberService {
+pub(super) struct CoordinatorArgs {
     #[command(flatten)]
     access: Access,
     /// Output format
@@ -39,7 +39,7 @@ pub(super) struct MemberService {
     output: Format,
 }
 
-impl MemberService {
+impl CoordinatorArgs {
     pub(super) fn client(&self) -> Result<Client, Failure> {
         self.access.client(COORDINATOR)
     }
@@ -68,10 +68,10 @@ impl MemberService {
             |server| Ok(send(endpoint.client(server)?)),
             |server| {
                 let cluster: ClusterResponse =
-                    endpoint.client(server)?.read(PAGE, EXCHANGE_TIMEOUT)?;
+                    endpoint.client(server)?.read(CLUSTER_PATH, EXCHANGE_TIMEOUT)?;
                 checked_leader(&endpoint, server, cluster.leader_address())
             },
-            ASK_AGAIN_AFTER,
+            RETRY_DELAY,
         )
     }
 
@@ -84,7 +84,7 @@ impl MemberService {
         let path = format!("/api/v1/cluster/{}", percent_encode(action));
         self.change(|client| {
             require_response(client)?;
-            client.post(&path, &[], body).map_err(|error| naming_coordinator(error, client))
+            client.post(&path, &[], body).map_err(|error| with_coordinator_hint(error, client))
         })
     }
 
@@ -95,7 +95,7 @@ impl MemberService {
 
 /// Requests a change of the cluster, and prints what the leader says about it.
 pub(super) fn change(
-    service: &MemberService,
+    service: &CoordinatorArgs,
     action: &str,
     body: &ChangeRequest,
 ) -> Result<ExitStatus, Failure> {
@@ -112,15 +112,16 @@ pub(super) fn change_of(member: &str) -> ChangeRequest {
 }
 
 /// Transfers leadership, and says which member leads now.
-pub(super) fn transfer(service: &MemberService, to: Option<&str>) -> Result<ExitStatus, Failure> {
+pub(super) fn transfer(service: &CoordinatorArgs, to: Option<&str>) -> Result<ExitStatus, Failure> {
     let body = ChangeRequest { to: to.map(str::to_owned), ..ChangeRequest::default() };
     let mut response = service.change_cluster("transfer-leader", &body)?;
     let ChangeResponse { member: id, mut message, .. } = decode(&response)?;
     let client = service.client()?;
     let began = Instant::now();
     let mut has_leader = false;
-    while began.elapsed() < RESPONSE_LIMIT {
-        let cluster: ClusterResponse = client.read(PAGE, RESPONSE_LIMIT).unwrap_or_default();
+    while began.elapsed() < REQUEST_TIMEOUT {
+        let cluster: ClusterResponse =
+            client.read(CLUSTER_PATH, REQUEST_TIMEOUT).unwrap_or_default();
         has_leader = cluster.leader.is_some();
         if let Some(MemberDocument { name, term, .. }) = leading(&cluster, id) {
             response["leader"] = json!(name);
@@ -129,7 +130,7 @@ pub(super) fn transfer(service: &MemberService, to: Option<&str>) -> Result<Exit
             break;
         }
         // The service that was named has not heard of the election yet.
-        std::thread::sleep(ASK_AGAIN_AFTER);
+        std::thread::sleep(RETRY_DELAY);
     }
     if !has_leader {
         return Err(client.lost(&"the leadership was transferred, but no leader answers").into());
@@ -151,11 +152,11 @@ pub(super) fn with_name(message: &str, changed: &str) -> String {
 }
 
 /// Gateways do not change the cluster. Adds to their refusal which coordinator can be asked.
-pub(super) fn naming_coordinator(mut error: CallError, client: &Client) -> CallError {
+pub(super) fn with_coordinator_hint(mut error: CallError, client: &Client) -> CallError {
     if let CallError::Problem { detail, code, .. } = &mut error
         && code == "unknown_path"
         && let Some(address) =
-            client.read("/health", RESPONSE_LIMIT).ok().and_then(coordinator_behind)
+            client.read("/health", REQUEST_TIMEOUT).ok().and_then(coordinator_behind)
     {
         *detail += &format!(": --server {}", url_of(&address));
     }
@@ -178,7 +179,7 @@ pub(super) fn at_leader_or_gateway<T>(
         let client = endpoint.client(server)?;
         match send(&client) {
             Err(Failure::Call(error))
-                if error.has_code("no_leader") && coordinators_health(&client).is_some() =>
+                if error.has_code("no_leader") && coordinator_health(&client).is_some() =>
             {
                 Ok(Err(error))
             }
@@ -188,7 +189,7 @@ pub(super) fn at_leader_or_gateway<T>(
     let leader_by = |server: &str| {
         checked_leader(endpoint, server, leader_of_follower(&endpoint.client(server)?))
     };
-    follow_leader(&endpoint.server, ask, leader_by, ASK_AGAIN_AFTER)
+    follow_leader(&endpoint.server, ask, leader_by, RETRY_DELAY)
 }
 
 /// Behind a tunnel or a proxy, the address that `server` names may belong to another service. So it
@@ -205,7 +206,9 @@ fn checked_leader(
     let named = endpoint.client_without_credentials(&leader)?;
     let cluster_of = |node: &Client| match cluster_id(&require_response(node)?) {
         // A proxy may not pass `/health` on, and two missing ids must not count as equal.
-        None => node.read::<ClusterResponse>(PAGE, RESPONSE_LIMIT).map(|page| page.cluster_id),
+        None => {
+            node.read::<ClusterResponse>(CLUSTER_PATH, REQUEST_TIMEOUT).map(|page| page.cluster_id)
+        }
         id => Ok(id),
     };
     if cluster_of(&named)? != cluster_of(&endpoint.client(server)?)? {
@@ -223,8 +226,9 @@ pub(super) fn at_newest_member<T>(
 ) -> Result<(T, Client), Failure> {
     let client = endpoint.client(&endpoint.server)?;
     let response = ask(&client);
-    let is_concerned = response.as_ref().err().is_none_or(|error| error.has_code("no_leader"));
-    let members = is_concerned.then(|| members_after_lost_log(&client)).flatten();
+    let should_check_lost_log =
+        response.as_ref().err().is_none_or(|error| error.has_code("no_leader"));
+    let members = should_check_lost_log.then(|| members_after_lost_log(&client)).flatten();
     let (running, silent): (Vec<_>, Vec<_>) =
         members.iter().flatten().partition(|one| one.reachable);
     for name in silent.into_iter().map(|one| printable(&one.name)) {
@@ -232,7 +236,7 @@ pub(super) fn at_newest_member<T>(
     }
     let error = match response {
         Ok(response) => return Ok((response, client)),
-        Err(error) => naming_coordinator(error, &client),
+        Err(error) => with_coordinator_hint(error, &client),
     };
     let newest = running.into_iter().max_by_key(|one| one.applied_index);
     let newest = newest
@@ -246,22 +250,22 @@ pub(super) fn at_newest_member<T>(
 
 /// All members, if the coordinator has no leader and knows of a lost log.
 fn members_after_lost_log(client: &Client) -> Option<Vec<MemberDocument>> {
-    let health = coordinators_health(client)?;
+    let health = coordinator_health(client)?;
     health.raft.filter(|raft| raft.leader_address.is_none())?;
     health.findings.iter().find(|finding| finding.code == "log_lost")?;
-    Some(client.read::<ClusterResponse>(PAGE, RESPONSE_LIMIT).ok()?.members)
+    Some(client.read::<ClusterResponse>(CLUSTER_PATH, REQUEST_TIMEOUT).ok()?.members)
 }
 
 /// `None` for a gateway, for the leader itself, and during an election.
 pub(super) fn leader_of_follower(client: &Client) -> Option<String> {
-    coordinators_health(client)
+    coordinator_health(client)
         .filter(|health| health.raft.as_ref().is_none_or(|raft| !raft.is_leader))?;
-    client.read::<ClusterResponse>(PAGE, RESPONSE_LIMIT).ok()?.leader_address()
+    client.read::<ClusterResponse>(CLUSTER_PATH, REQUEST_TIMEOUT).ok()?.leader_address()
 }
 
 /// `None` for a gateway.
-fn coordinators_health(client: &Client) -> Option<NodeHealth> {
-    let health = client.get_within("/health", RESPONSE_LIMIT).ok()?;
+fn coordinator_health(client: &Client) -> Option<NodeHealth> {
+    let health = client.get_within("/health", REQUEST_TIMEOUT).ok()?;
     let is_gateway = decode(&health).ok().and_then(coordinator_behind).is_some();
     decode(&health).ok().filter(|_| !is_gateway)
 }
@@ -279,7 +283,8 @@ fn follow_leader<T>(
     let mut first_refusal = None;
     loop {
         match ask(&server)? {
-            Err(CallError::Problem { code, .. }) if code == "no_leader" && asked < ASKED_MAX => {}
+            Err(CallError::Problem { code, .. }) if code == "no_leader" && asked < ATTEMPTS_MAX => {
+            }
             other => return Ok(other?),
         }
         let refused_at = *first_refusal.get_or_insert_with(Instant::now);
@@ -349,7 +354,7 @@ mod tests {
             assert_eq!(server, "http://balancer");
             Ok(responses.pop().unwrap())
         };
-        let response = follow_leader("http://balancer", ask, unreached_leader, ASK_AGAIN_AFTER);
+        let response = follow_leader("http://balancer", ask, unreached_leader, RETRY_DELAY);
         assert!(matches!(response, Ok("done")));
     }
 
@@ -377,7 +382,7 @@ mod tests {
             Duration::ZERO,
         );
         assert!(response.is_err());
-        assert_eq!(*asked.borrow(), ASKED_MAX);
+        assert_eq!(*asked.borrow(), ATTEMPTS_MAX);
     }
 
     #[test]

@@ -7,7 +7,7 @@ pub(super) use short_id::whole_id;
 use super::client::{
     CallError, Client, EXCHANGE_TIMEOUT, Page, Uploaded, decode, encode, percent_encode,
 };
-use super::leader::RESPONSE_LIMIT;
+use super::leader::REQUEST_TIMEOUT;
 use super::output::cell;
 use super::{Failure, ServiceArgs, print_note, printable};
 use serde_json::Value;
@@ -97,7 +97,7 @@ pub(super) fn wait_for(
     wait: Duration,
     has_answered: bool,
 ) -> Result<Page, Failure> {
-    let awaited = Awaited {
+    let awaited = CancelOnDrop {
         activity: "waiting for the task",
         path: task_path(id),
         shown_step_max: SHOWN_STEP_MAX,
@@ -107,7 +107,7 @@ pub(super) fn wait_for(
 }
 
 /// A page that takes `wait`.
-pub(super) struct Awaited {
+pub(super) struct CancelOnDrop {
     pub(super) activity: &'static str,
     /// It may have a query.
     pub(super) path: String,
@@ -120,7 +120,7 @@ pub(super) struct Awaited {
 /// As [`wait_for`], for any page.
 pub(super) fn poll(
     service: &ServiceArgs,
-    awaited: &Awaited,
+    awaited: &CancelOnDrop,
     wait: Duration,
     mut has_answered: bool,
 ) -> Result<Page, Failure> {
@@ -134,11 +134,11 @@ pub(super) fn poll(
         let asked = Instant::now();
         let step = left().min(step_max) * u32::from(has_answered);
         let path = format!("{}{mark}wait={}ms", awaited.path, step.as_millis());
-        let limit = (step + EXCHANGE_TIMEOUT).min(left() + RESPONSE_LIMIT);
+        let limit = (step + EXCHANGE_TIMEOUT).min(left() + REQUEST_TIMEOUT);
         let mut read = service.client()?.get_page(&path, limit);
         if matches!(read, Err(CallError::Problem { status: 401, .. })) && has_answered {
             // The token's file may have changed during the request.
-            read = service.client()?.get_page(&awaited.path, RESPONSE_LIMIT);
+            read = service.client()?.get_page(&awaited.path, REQUEST_TIMEOUT);
         }
         match read {
             Ok(page) => match (awaited.progress)(&page.json)? {

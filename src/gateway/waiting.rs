@@ -71,7 +71,7 @@ async fn submit_and_wait(
     let mut headers = outgoing.headers.clone();
     let blocks = Wait::requested(request, limits).is_none();
     if blocks {
-        outgoing.headers.insert(iden3::BLOCKS_HEADER, HeaderValue::from_static("true"));
+        outgoing.headers.insert(iden3::CALLER_BLOCKING_HEADER, HeaderValue::from_static("true"));
     }
     let reply = forward::put_write(request, payload, state, limits, outgoing).await?;
     let Some(task) = accepted_task(&reply) else { return Ok((reply, None)) };
@@ -82,7 +82,7 @@ async fn submit_and_wait(
     }
     // A caller that leaves has no task id, and can come back only with its idempotency key.
     let is_tied = blocks && !request.headers().contains_key(IDEMPOTENCY_KEY.as_str());
-    let mut awaited = Awaited { state, task, headers: is_tied.then(|| headers.clone()) };
+    let mut awaited = CancelOnDrop { state, task, headers: is_tied.then(|| headers.clone()) };
     // The task is durable, so no failure from here on may become an error.
     let read = async |length: Duration| {
         let target = format!("/api/v1/tasks/{task}?wait={}ms", length.as_millis()).parse().ok()?;
@@ -100,13 +100,13 @@ async fn submit_and_wait(
 }
 
 /// Cancels a task when it is dropped, if it still has the caller's headers.
-struct Awaited<'a> {
+struct CancelOnDrop<'a> {
     state: &'a GatewayState,
     task: TaskId,
     headers: Option<HeaderMap>,
 }
 
-impl Drop for Awaited<'_> {
+impl Drop for CancelOnDrop<'_> {
     fn drop(&mut self) {
         let target = format!("/api/v1/tasks/{}/cancel", self.task).parse();
         if let (Some(headers), Ok(target)) = (self.headers.take(), target) {

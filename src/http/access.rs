@@ -494,7 +494,7 @@ async fn find<T>(
     }
     if !state.access.catch_up.is_current(raft) {
         let busy = |_| Problem::new(ProblemCode::Overloaded, "too many unknown API keys at once");
-        let _position = state.access.unknown_keys.try_acquire().map_err(busy)?;
+        let _permit = state.access.unknown_keys.try_acquire().map_err(busy)?;
         if !state.access.catch_up.wait(raft).await {
             return Err(no_leader());
         }

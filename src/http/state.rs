@@ -197,7 +197,8 @@ pub struct Limits {
     /// Extra time for the task service beyond the request's time limit. The task service ends its
     /// own work in time, and its errors say more than a timeout here.
     pub(super) answer_grace: Duration,
-    /// The bytes of memory that the bodies of all requests share. The first [`BODY_FREE_BYTES`] of
+    /// The bytes of memory that the bodies of all requests share. The first
+    /// [`BODY_UNMETERED_BYTES`] of
     /// each body do not count.
     pub(super) body_capacity: Shares,
     /// The requests in progress.
@@ -217,7 +218,7 @@ const ANSWER_GRACE: Duration = Duration::from_secs(5);
 /// The first bytes of each body that do not count against the shared memory. A few slow clients
 /// with large bodies must not block the usual small ones. The number of connections limits the
 /// total.
-pub(super) const BODY_FREE_BYTES: usize = 16 * 1024;
+pub(super) const BODY_UNMETERED_BYTES: usize = 16 * 1024;
 /// Memory for all bodies together. A lone tenant gets half of it: six bodies of the default limit.
 const BODIES_BYTES_MAX: usize = 128 << 20;
 /// The most requests in progress that the task service takes.

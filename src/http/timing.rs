@@ -2,7 +2,7 @@
 //!
 //! Where API keys are required, only a task's submitter and admins get its exact times. Others get
 //! none of its durations, and its timestamps to the minute. Every handler that shows a time of a
-//! task takes a [`Precision`] from the caller's [`Sight`].
+//! task takes a [`Precision`] from the caller's [`TimingVisibility`].
 //!
 //! A caller could also time a task by watching its status. So the role `read` sees changes only at
 //! *ticks*, which are whole seconds. That would not stop the role `prove`, which can queue a task
@@ -74,7 +74,7 @@ fn round_up(value: u64, step: u64) -> u64 {
 
 /// What one caller may learn about the times of tasks.
 #[derive(Clone, Debug)]
-pub(crate) struct Sight {
+pub(crate) struct TimingVisibility {
     /// For figures that cover the tasks of several submitters.
     pub(crate) overall: Precision,
     /// The `submitted_by` of the caller's tasks, if it is no admin.
@@ -83,7 +83,7 @@ pub(crate) struct Sight {
     paced: Option<TenantId>,
 }
 
-impl Sight {
+impl TimingVisibility {
     pub(crate) fn new(request: &HttpRequest, state: &AppState, caller: Caller) -> Self {
         let requires_keys =
             state.access.requires_keys || request.headers().contains_key(KEY_REQUIRED_HEADER);

@@ -179,7 +179,7 @@ impl Ledger {
             }
             Command::FailTask { task, attempt, worker, cause, at } => {
                 self.advance_now(*at);
-                if !self.rules.has_lone_verdicts() || !cause.kind.is_verdict() {
+                if !self.rules.has_lone_verdicts() || !cause.kind.blames_input_or_circuit() {
                     return Err(Rejection::Malformed("this is no verdict on a task".into()));
                 }
                 self.check_lease(*task, *attempt, Some(worker))?;

@@ -15,7 +15,7 @@ const UNCONFIRMED_MAX: usize = 2;
 
 /// Whose fault a failure is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Owner {
+pub enum FaultSource {
     Input,
     /// The circuit's files, including its key.
     Circuit,
@@ -28,26 +28,28 @@ impl FailureKind {
     /// Whose fault the failure is. A worker that finds no witness contradicts a coordinator that
     /// has checked it. No coordinator makes a proof, so its check says nothing about the key.
     #[must_use]
-    pub const fn owner(self, is_witness_checked: bool) -> Owner {
+    pub const fn owner(self, is_witness_checked: bool) -> FaultSource {
         match self {
-            Self::WitnessUnsatisfied | Self::GeneratorFailed if is_witness_checked => Owner::Worker,
-            Self::WitnessUnsatisfied | Self::WitnessOrKeyWrong => Owner::Input,
-            Self::GeneratorFailed | Self::CircuitUnusable => Owner::Circuit,
+            Self::WitnessUnsatisfied | Self::GeneratorFailed if is_witness_checked => {
+                FaultSource::Worker
+            }
+            Self::WitnessUnsatisfied | Self::WitnessOrKeyWrong => FaultSource::Input,
+            Self::GeneratorFailed | Self::CircuitUnusable => FaultSource::Circuit,
             Self::InputUnreadable
             | Self::FileUnavailable
             | Self::InputsLost
-            | Self::KeyWithdrawn => Owner::Cluster,
+            | Self::KeyWithdrawn => FaultSource::Cluster,
             Self::ProverPanicked
             | Self::ProverError
             | Self::InvalidProof
-            | Self::KeyUnavailable => Owner::Worker,
+            | Self::KeyUnavailable => FaultSource::Worker,
         }
     }
 
     /// Whether a worker says with this that the input or the circuit is wrong.
     #[must_use]
-    pub const fn is_verdict(self) -> bool {
-        matches!(self.owner(false), Owner::Input | Owner::Circuit)
+    pub const fn blames_input_or_circuit(self) -> bool {
+        matches!(self.owner(false), FaultSource::Input | FaultSource::Circuit)
     }
 }
 
@@ -71,7 +73,7 @@ pub struct Evidence {
 
 /// The command with which the leader records a failed attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Ruling {
+pub enum FailureAction {
     FailAttempt,
     /// A lone worker's verdict stands.
     FailTask,
@@ -81,9 +83,9 @@ pub enum Ruling {
 
 impl Evidence {
     #[must_use]
-    pub const fn owner(self) -> Owner {
+    pub const fn owner(self) -> FaultSource {
         match self.self_test {
-            SelfTest::Failed => Owner::Worker,
+            SelfTest::Failed => FaultSource::Worker,
             SelfTest::Passed | SelfTest::Missing => self.kind.owner(self.is_witness_checked),
         }
     }
@@ -93,25 +95,25 @@ impl Ledger {
     /// How to record that `worker` has failed the task's current attempt. `fleet` has the workers
     /// that are not paused, including those that have yet to register with a new leader.
     #[must_use]
-    pub fn ruling(
+    pub fn failure_action(
         &self,
         task: &Task,
         worker: &WorkerId,
         evidence: Evidence,
         fleet: &[FleetMember],
-    ) -> Ruling {
+    ) -> FailureAction {
         if evidence.self_test == SelfTest::Failed {
-            return Ruling::ReturnLease;
+            return FailureAction::ReturnLease;
         }
-        if !evidence.kind.is_verdict() {
-            return Ruling::FailAttempt;
+        if !evidence.kind.blames_input_or_circuit() {
+            return FailureAction::FailAttempt;
         }
         let mut since_verdict =
             task.attempts.iter().skip_while(|record| record.failure() != Some(evidence.kind));
         let first = since_verdict.next();
         if first.is_some_and(|first| first.worker != *worker) {
             // This is the second worker's verdict, on which the ledger ends the task.
-            return Ruling::FailAttempt;
+            return FailureAction::FailAttempt;
         }
         let unconfirmed = since_verdict.filter(|record| record.worker != *worker).count();
         let candidates = self.candidates(fleet);
@@ -120,11 +122,11 @@ impl Ledger {
                 .eligible(&task.circuit, Some(task))
                 .any(|other| other.member.worker != *worker);
         let is_credible =
-            evidence.self_test == SelfTest::Passed && evidence.owner() != Owner::Worker;
+            evidence.self_test == SelfTest::Passed && evidence.owner() != FaultSource::Worker;
         match (can_be_confirmed, first) {
-            (true, Some(_)) => Ruling::ReturnLease,
-            (false, _) if is_credible => Ruling::FailTask,
-            _ => Ruling::FailAttempt,
+            (true, Some(_)) => FailureAction::ReturnLease,
+            (false, _) if is_credible => FailureAction::FailTask,
+            _ => FailureAction::FailAttempt,
         }
     }
 }
@@ -132,11 +134,11 @@ impl Ledger {
 impl Task {
     /// The failed attempts whose workers blamed something else than themselves. A proof of the task
     /// shows that these workers were wrong.
-    pub fn excuses(
+    pub fn failures_blamed_elsewhere(
         &self,
         is_witness_checked: bool,
     ) -> impl Iterator<Item = (&AttemptRecord, FailureKind)> {
         let failed = self.attempts.iter().filter_map(|record| Some((record, record.failure()?)));
-        failed.filter(move |(_, kind)| kind.owner(is_witness_checked) != Owner::Worker)
+        failed.filter(move |(_, kind)| kind.owner(is_witness_checked) != FaultSource::Worker)
     }
 }

@@ -11,7 +11,7 @@ use super::task::{Lease, Task, TaskState};
 /// same circuit. They are missing if there was none, if the task waits for something else than its
 /// turn, or if it has too little time left to start.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Outlook {
+pub struct Forecast {
     /// Why the task is not being proved. `None` if it is not pending.
     pub waiting_for: Option<WaitingFor>,
     /// How many tasks workers get before this one. `None` if the task is not in the queue, or if
@@ -28,14 +28,14 @@ impl Ledger {
     /// known. `slots` is how many tasks all live workers together prove at once. `stopped` are
     /// the [`Self::stopped_circuits`].
     #[must_use]
-    pub fn outlook(
+    pub fn forecast(
         &self,
         task: &Task,
         now: UnixMillis,
         memory_max: Option<u64>,
         slots: u64,
         stopped: &[CircuitId],
-    ) -> Outlook {
+    ) -> Forecast {
         let now = now.max(self.meta.now);
         let waiting_for = self.waiting_for(task, now, memory_max);
         let estimate = Estimate { ledger: self, now };
@@ -68,7 +68,7 @@ impl Ledger {
             Some(started_at) => usual.and_then(|usual| started_at.plus(usual).0.checked_sub(now.0)),
             None => starts_in_ms.zip(usual).map(|(wait, usual)| wait + usual),
         };
-        Outlook { waiting_for, tasks_ahead, starts_in_ms, ends_in_ms }
+        Forecast { waiting_for, tasks_ahead, starts_in_ms, ends_in_ms }
     }
 
     /// The leases that start before a pending task. A quiet tenant's task overtakes some.

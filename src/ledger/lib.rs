@@ -104,7 +104,7 @@ pub use audit_record::{
     AuditAction, AuditEntry, AuditValue, AuditedObject, Author, FieldChange, KnownMember,
     ObjectKind,
 };
-pub use blame::{Evidence, Owner, Ruling, SelfTest};
+pub use blame::{Evidence, FailureAction, FaultSource, SelfTest};
 pub use blob_records::{
     BlobId, BlobKey, BlobKind, BlobRecord, KeyCheck, KeyReport, LostBlob, Preparation,
     PreparationJob, PreparationState, Purpose, StagedBlob, StagedKey, Staging, TaskInput,
@@ -120,7 +120,7 @@ pub use command::{
 pub use command::{RestrictedWorker, SettingsChange};
 pub use conventions::Conventions;
 pub use digest::{Digest, DigestError};
-pub use eta::Outlook;
+pub use eta::Forecast;
 pub use filter::TaskFilter;
 pub use history::ChangeId;
 pub use ids::{

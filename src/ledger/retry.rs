@@ -25,7 +25,7 @@ impl Ledger {
     pub(super) fn consequence(&self, id: TaskId, cause: &FailureCause) -> Consequence {
         let Some(task) = self.task(id) else { return Consequence::UsesUpAttempt };
         let kind = cause.kind;
-        if !kind.is_verdict() || !self.rules.confirms_verdicts() {
+        if !kind.blames_input_or_circuit() || !self.rules.confirms_verdicts() {
             // The file may come back. If it does not, the task names it as the cause.
             let is_lost =
                 kind == FailureKind::FileUnavailable && task.attempts_used + 1 >= task.max_attempts;

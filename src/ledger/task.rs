@@ -421,7 +421,7 @@ impl FailureKind {
     #[must_use]
     pub const fn is_permanent(self) -> bool {
         matches!(self, Self::InputUnreadable | Self::InputsLost | Self::KeyWithdrawn)
-            || self.is_verdict()
+            || self.blames_input_or_circuit()
     }
 
     /// The name in the API.

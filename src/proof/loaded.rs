@@ -159,18 +159,18 @@ impl LoadedCircuit {
         programs.witness(self.calculator(), large.unwrap_or_else(|| input_bytes(input)), stop)
     }
 
-    /// False if [`Self::prove_on_card`] would certainly decline.
-    pub fn may_use_card(&self) -> bool {
-        self.in_process().is_some_and(Circuit::may_use_card)
+    /// False if [`Self::prove_on_gpu`] would certainly decline.
+    pub fn may_use_gpu(&self) -> bool {
+        self.in_process().is_some_and(Circuit::may_use_gpu)
     }
 
     /// Proves on a card, and verifies the proof. The error goes to [`Self::prove`].
-    pub fn prove_on_card(
+    pub fn prove_on_gpu(
         &self,
         witness: &Witness,
         job: Job<'_>,
     ) -> Result<(TaskProof, PhaseTimes), Fallback> {
-        let proof = self.in_process().ok_or_else(Fallback::default)?.prove_on_card(witness, job)?;
+        let proof = self.in_process().ok_or_else(Fallback::default)?.prove_on_gpu(witness, job)?;
         Ok((self.for_task(proof.as_bytes(), proof.public_signals(), proof.times()), proof.times()))
     }
 

@@ -24,12 +24,12 @@ pub(super) type KeyChunks = BoxStream<'static, Result<KeyPiece, Status>>;
 pub(super) struct BlobServer {
     store: Store,
     bucket: Option<BucketLink>,
-    capacity: Arc<Semaphore>,
+    permits: Arc<Semaphore>,
 }
 
 impl BlobServer {
     pub(super) fn new(store: Store, bucket: Option<BucketLink>) -> Self {
-        Self { store, bucket, capacity: Arc::new(Semaphore::new(SENT_AT_ONCE)) }
+        Self { store, bucket, permits: Arc::new(Semaphore::new(SENT_AT_ONCE)) }
     }
 
     pub(super) async fn answer(
@@ -50,7 +50,7 @@ impl BlobServer {
             }
         }
         let busy = |_| Status::resource_exhausted("too many files are being fetched");
-        let slot = Arc::clone(&self.capacity).try_acquire_owned().map_err(busy)?;
+        let slot = Arc::clone(&self.permits).try_acquire_owned().map_err(busy)?;
         let store = self.store.clone();
         let bucket = self.bucket.clone();
         let offset = request.offset;

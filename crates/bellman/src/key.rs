@@ -27,7 +27,7 @@ use zkpnet_groth16_core::{Prover, Verifier};
 use crate::matrices::Matrices;
 
 /// Values that one task converts to field elements.
-const TASK_LEN: usize = 1 << 12;
+const PARALLEL_CHUNK_LEN: usize = 1 << 12;
 
 /// Why a key cannot be prepared for proving a circuit.
 #[derive(Debug, Error)]
@@ -83,7 +83,7 @@ impl QapReduction for BellmanReduction {
 
     fn evaluate(&self, witness: &Witness, _: bool) -> Result<Evaluations, usize> {
         let mut values = Wiped::zeros(witness.values().len());
-        let pairs = values.par_iter_mut().zip(witness.values()).with_min_len(TASK_LEN);
+        let pairs = values.par_iter_mut().zip(witness.values()).with_min_len(PARALLEL_CHUNK_LEN);
         // A witness has only values below the modulus.
         pairs.for_each(|(value, bytes)| {
             *value = Scalar::from_bytes_le(bytes).unwrap_or(Scalar::ZERO)

@@ -25,7 +25,7 @@ use zkpnet_algebra::ntt::Evaluations;
 use zkpnet_algebra::wiped::Wiped;
 
 /// Rows or combinations that one task computes: about 10 to 100 microseconds of work.
-const TASK_LEN: usize = 1024;
+const PARALLEL_CHUNK_LEN: usize = 1024;
 
 /// Index of coefficient 1 in the table.
 const ONE: u32 = 0;
@@ -152,7 +152,7 @@ impl Matrices {
             b: Wiped::zeros(domain),
             c: Wiped::zeros(domain),
         };
-        let rows = self.rows.par_iter().enumerate().with_min_len(TASK_LEN);
+        let rows = self.rows.par_iter().enumerate().with_min_len(PARALLEL_CHUNK_LEN);
         let [a, b, c] = [&mut products.a, &mut products.b, &mut products.c]
             .map(|values| values[..constraints].par_iter_mut());
         let failed = rows.zip(a.zip(b).zip(c)).filter_map(|((constraint, row), ((a, b), c))| {
@@ -171,16 +171,18 @@ impl Matrices {
     /// Computes the values of all combinations.
     fn combine(&self, assignment: &[Scalar]) -> Wiped {
         let mut values = Wiped::zeros(self.combinations.ends.len());
-        values.par_iter_mut().enumerate().with_min_len(TASK_LEN).for_each(|(index, value)| {
-            for term in self.combinations.terms_of(index) {
-                let variable = assignment[term.variable as usize];
-                match term.coefficient {
-                    ONE => *value += variable,
-                    MINUS_ONE => *value -= variable,
-                    index => *value += variable * self.coefficients[index as usize],
+        values.par_iter_mut().enumerate().with_min_len(PARALLEL_CHUNK_LEN).for_each(
+            |(index, value)| {
+                for term in self.combinations.terms_of(index) {
+                    let variable = assignment[term.variable as usize];
+                    match term.coefficient {
+                        ONE => *value += variable,
+                        MINUS_ONE => *value -= variable,
+                        index => *value += variable * self.coefficients[index as usize],
+                    }
                 }
-            }
-        });
+            },
+        );
         values
     }
 }

@@ -203,7 +203,7 @@ pub enum SetupError {
         "the contributions that the .ptau file records do not lead to its powers, so its secrets \
          may be public: check it with `zkpnet powersoftau verify`"
     )]
-    ForeignRecord,
+    TranscriptMismatch,
     /// Only the constraints show what a key should be.
     #[error("the setup of a key cannot be checked without its constraints")]
     NoConstraints,
@@ -265,7 +265,7 @@ impl SetupError {
             Self::NoPowers
             | Self::OnlyBeacons
             | Self::PublicPowers
-            | Self::ForeignRecord
+            | Self::TranscriptMismatch
             | Self::RepeatedSecret
             | Self::NotFirstKey => true,
             _ => false,
@@ -275,7 +275,7 @@ impl SetupError {
     /// Whether the key follows from its files, but they do not show that it is sound. Such a key
     /// makes valid proofs.
     #[must_use]
-    pub const fn is_unproven(&self) -> bool {
+    pub const fn is_soundness_unverified(&self) -> bool {
         matches!(
             self,
             Self::SpareIsZero

@@ -58,7 +58,7 @@ pub(crate) fn check_powers_record<E: Engine>(
                 return Err(SetupError::OnlyBeacons);
             }
             Some(History::Public) => return Err(SetupError::PublicPowers),
-            Some(History::Foreign) => return Err(SetupError::ForeignRecord),
+            Some(History::Foreign) => return Err(SetupError::TranscriptMismatch),
             None => return Err(SetupError::PowersFile(damaged())),
         }
     }

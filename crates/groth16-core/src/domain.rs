@@ -2,7 +2,7 @@
 
 use ark_ff::{Field, PrimeField};
 use zkpnet_algebra::Instructions;
-use zkpnet_algebra::field::{Integer, Prime254};
+use zkpnet_algebra::field::{Integer, SimdPrimeField};
 use zkpnet_algebra::ntt::{self, Scalar, bit_reverse};
 use zkpnet_algebra::wiped::Wiped;
 

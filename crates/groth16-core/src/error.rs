@@ -111,7 +111,7 @@ pub enum LoadError {
         "the contributions that the key records do not lead to its delta, so its secret may be \
          public: use the key that the last contributor wrote"
     )]
-    ForeignRecord,
+    TranscriptMismatch,
     /// The file of the constraints is damaged or cannot be read.
     #[error("the .r1cs file {0}")]
     Constraints(FormatError),
@@ -137,7 +137,7 @@ impl LoadError {
                 | Self::OnlyBeacons
                 | Self::PublicDelta
                 | Self::PublicPowers
-                | Self::ForeignRecord
+                | Self::TranscriptMismatch
         )
     }
 }

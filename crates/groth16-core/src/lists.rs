@@ -20,7 +20,7 @@ use crate::points::{OUTSIDE_SUBGROUP, Point, from_zkey};
 use crate::{LoadError, PointChecks};
 
 /// Points that one task checks.
-const TASK_LEN: usize = 1 << 13;
+const PARALLEL_CHUNK_LEN: usize = 1 << 13;
 
 /// For fewer points, checking the subgroup of each one is faster than checking sums.
 const CHECKED_TOGETHER_MIN: usize = 256;
@@ -30,7 +30,7 @@ const CACHED_LEN: usize = 1 << 10;
 
 /// Points that are in memory at once: a task for each thread.
 pub fn chunk_len() -> usize {
-    TASK_LEN * rayon::current_num_threads().clamp(2, 8)
+    PARALLEL_CHUNK_LEN * rayon::current_num_threads().clamp(2, 8)
 }
 
 /// Why a list of points is refused.
@@ -71,12 +71,12 @@ pub fn read_chunk<C: ArkBridge>(
 pub fn decode<C: ArkBridge>(bytes: &[u8], required: Required) -> Result<Vec<C::Point>, PointError> {
     let size = <C::Point as Point>::BYTES;
     let mut points = vec![<C::Point as AffineRepr>::zero(); bytes.len() / size];
-    let tasks = points.chunks_mut(TASK_LEN).zip(bytes.chunks(TASK_LEN * size));
+    let tasks = points.chunks_mut(PARALLEL_CHUNK_LEN).zip(bytes.chunks(PARALLEL_CHUNK_LEN * size));
     let defects = parallel::map(tasks.enumerate(), |(task, (points, bytes))| {
         for (index, bytes) in bytes.chunks(size).enumerate() {
             match from_zkey(bytes, required != Required::Anywhere) {
                 Ok(point) => points[index] = point,
-                Err(defect) => return Some((task * TASK_LEN + index, defect)),
+                Err(defect) => return Some((task * PARALLEL_CHUNK_LEN + index, defect)),
             }
         }
         None

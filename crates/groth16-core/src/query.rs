@@ -9,7 +9,7 @@ use std::ops::Range;
 
 use zkpnet_algebra::MemoryBound;
 use zkpnet_algebra::curve::Affine;
-use zkpnet_algebra::field::{BaseField, Integer, Prime254};
+use zkpnet_algebra::field::{BaseField, Integer, SimdPrimeField};
 use zkpnet_algebra::msm::{
     Bases, BasesBuilder, MsmCurve, ScalarView, Snapshot, integer_from_bytes, integer_to_bytes,
 };
@@ -132,7 +132,7 @@ impl Wires {
         self.summands.push(Summand { sum: *listed - end, wire, is_negative });
     }
 
-    fn sums<F: Prime254>(&self, values: &[[u8; 32]]) -> Wiped<[u8; 32]> {
+    fn sums<F: SimdPrimeField>(&self, values: &[[u8; 32]]) -> Wiped<[u8; 32]> {
         // Integers are added and negated just as Montgomery forms are.
         let element = |bytes: &[u8; 32]| F::from_words(integer_from_bytes(bytes));
         let mut sums = Wiped::blanks([0; 32], self.sums as usize);

@@ -204,15 +204,15 @@ fn nonzero<F: Element>(rng: &mut impl CryptoRng) -> F {
 }
 
 /// Elements that one task computes. There are enough of them to make its inversion negligible.
-const TASK_LEN: usize = 4096;
+const PARALLEL_CHUNK_LEN: usize = 4096;
 
 /// `scale · p_i / (tau − p_i)` for `p_i = first · ratio^i`. `tau` is none of them.
 fn lagrange<F: Element>(tau: F, first: F, ratio: F, scale: F, len: usize) -> Wiped<F> {
     // That is `scale / (tau / p_i − 1)`, which takes fewer products.
     let [start, ratio] = [first, ratio].map(|value| value.inverse().unwrap_or(F::ZERO));
     let mut values = Wiped::blanks(F::ZERO, len);
-    parallel::each(values.chunks_mut(TASK_LEN).enumerate(), |(chunk, values)| {
-        let mut quotient = tau * start * ratio.pow([(chunk * TASK_LEN) as u64]);
+    parallel::each(values.chunks_mut(PARALLEL_CHUNK_LEN).enumerate(), |(chunk, values)| {
+        let mut quotient = tau * start * ratio.pow([(chunk * PARALLEL_CHUNK_LEN) as u64]);
         let mut prefixes = Wiped::with_capacity(F::ZERO, values.len());
         let mut product = F::ONE;
         for value in values.iter_mut() {

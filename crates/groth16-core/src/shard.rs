@@ -16,7 +16,7 @@ use ark_ec::AffineRepr;
 use rand_core::CryptoRng;
 use zkpnet_algebra::Instructions;
 use zkpnet_algebra::curve::{Affine, Curve as _};
-use zkpnet_algebra::field::{BaseField, Prime254};
+use zkpnet_algebra::field::{BaseField, SimdPrimeField};
 use zkpnet_algebra::groups::Group;
 use zkpnet_algebra::msm::{BasesBuilder, integer_from_bytes, integer_to_bytes};
 use zkpnet_algebra::ntt::Scalar;
@@ -183,7 +183,7 @@ fn numerator<V: Scalar>([mut a, b, c]: [Values; 3], n: u32) -> Values {
     a
 }
 
-fn element<F: Prime254>(bytes: &[u8; 32]) -> F {
+fn element<F: SimdPrimeField>(bytes: &[u8; 32]) -> F {
     F::from_words(integer_from_bytes(bytes))
 }
 

@@ -13,7 +13,7 @@ use rayon::prelude::*;
 use zeroize::Zeroizing;
 
 /// The values that one thread hashes. With many cores, a single hash would delay a large proof.
-const TASK_LEN: usize = 1 << 15;
+const PARALLEL_CHUNK_LEN: usize = 1 << 15;
 
 /// The random numbers of one proof.
 pub struct Blinding(OutputReader);
@@ -29,7 +29,7 @@ impl Blinding {
 
     fn from_parts(random: &[u8; 32], time: Duration, key: &[u8], secrets: &[[u8; 32]]) -> Self {
         let digest = |bytes: &[u8]| *blake3::keyed_hash(random, bytes).as_bytes();
-        let parts = secrets.par_chunks(TASK_LEN).map(|part| digest(part.as_flattened()));
+        let parts = secrets.par_chunks(PARALLEL_CHUNK_LEN).map(|part| digest(part.as_flattened()));
         let parts = Zeroizing::new(parts.collect::<Vec<_>>());
         let mut seed = Hasher::new_derive_key("zkpnet: the blinding of a Groth16 proof");
         seed.update(&time.as_nanos().to_le_bytes()).update(&digest(key));
@@ -70,14 +70,15 @@ mod tests {
     #[test]
     fn the_blinding_repeats_only_if_bytes_time_key_and_witness_all_do() {
         let drawn = |random: u8, nanos: u64, key: u8, index: usize| {
-            let mut witness = vec![[0; 32]; TASK_LEN + 2];
+            let mut witness = vec![[0; 32]; PARALLEL_CHUNK_LEN + 2];
             witness[index][31] = 1;
             let mut rng =
                 Blinding::from_parts(&[random; 32], Duration::from_nanos(nanos), &[key], &witness);
             [rng.next_u64(), rng.next_u64()]
         };
         assert_eq!(drawn(0, 0, 0, 0), drawn(0, 0, 0, 0));
-        let witnesses = [0, 1, TASK_LEN, TASK_LEN + 1].map(|index| drawn(0, 0, 0, index));
+        let witnesses =
+            [0, 1, PARALLEL_CHUNK_LEN, PARALLEL_CHUNK_LEN + 1].map(|index| drawn(0, 0, 0, index));
         let others = [drawn(1, 0, 0, 0), drawn(0, 1, 0, 0), drawn(0, 0, 1, 0)];
         let all: std::collections::HashSet<_> = witnesses.iter().chain(&others).flatten().collect();
         assert_eq!(all.len(), 14);

@@ -137,7 +137,7 @@ impl Circuit {
     #[doc(hidden)]
     pub fn prove_anywhere(&self, witness: &Witness, job: Job<'_>) -> Result<Proof, ProveError> {
         let job = Job { shortcuts: self.shortcuts, ..job };
-        self.prove_on_card(witness, job)
+        self.prove_on_gpu(witness, job)
             .or_else(|fallback| self.prove_on_cpu(witness, job, fallback))
     }
 
@@ -185,13 +185,13 @@ impl Circuit {
         TABLES.evict()
     }
 
-    /// False if [`Self::prove_on_card`] would certainly decline.
-    pub fn may_use_card(&self) -> bool {
-        self.offload.may_use_card()
+    /// False if [`Self::prove_on_gpu`] would certainly decline.
+    pub fn may_use_gpu(&self) -> bool {
+        self.offload.may_use_gpu()
     }
 
     /// Needs only one thread. The error goes to [`Self::prove_on_cpu`].
-    pub fn prove_on_card(&self, witness: &Witness, job: Job<'_>) -> Result<Proof, Fallback> {
+    pub fn prove_on_gpu(&self, witness: &Witness, job: Job<'_>) -> Result<Proof, Fallback> {
         let (proof, times) =
             self.offload.prove(&self.prover, witness, job, || self.blinding(witness))?;
         Ok(self.with_signals(proof, witness, times))

@@ -55,12 +55,12 @@ impl DiskSpace {
     /// Checks the free space now, and then again after every `every`. With a minimum of 0 there are
     /// no checks.
     pub fn watch(free_bytes_min: u64, every: Duration, mut probe: Probe) -> io::Result<Self> {
-        let (capacity, watched) = Self::new(free_bytes_min, &mut probe);
+        let (disk, watched) = Self::new(free_bytes_min, &mut probe);
         if let Some(watched) = watched {
             let look = move || look_on(&watched, every, &mut probe, &|| true);
             std::thread::Builder::new().name(THREAD.to_owned()).spawn(look)?;
         }
-        Ok(capacity)
+        Ok(disk)
     }
 
     /// Like [`Self::watch`], with a thread that is supervised and stops with `loops`.
@@ -69,14 +69,14 @@ impl DiskSpace {
         free_bytes_min: u64,
         mut probe: impl FnMut() -> Option<u64> + Clone + Send + 'static,
     ) -> Self {
-        let (capacity, watched) = Self::new(free_bytes_min, &mut probe);
+        let (disk, watched) = Self::new(free_bytes_min, &mut probe);
         if let Some(watched) = watched {
             loops.spawn_thread(THREAD, move |is_wanted| {
                 look_on(&watched, LOOK_EVERY, &mut probe, is_wanted);
                 Ok(())
             });
         }
-        capacity
+        disk
     }
 
     /// Makes the first check. Also returns what later checks must update, if there are any.
@@ -169,8 +169,8 @@ mod tests {
             let free_bytes = shared.short.load(Ordering::Relaxed);
             assert_eq!((free_bytes != ENOUGH).then_some(free_bytes), expected);
         }
-        let capacity = DiskSpace::watch(0, LOOK_EVERY, Box::new(|| Some(0))).unwrap();
-        assert_eq!(capacity.shortage(), None);
+        let disk = DiskSpace::watch(0, LOOK_EVERY, Box::new(|| Some(0))).unwrap();
+        assert_eq!(disk.shortage(), None);
     }
 
     #[test]
@@ -178,9 +178,9 @@ mod tests {
         let counted = Arc::new(());
         let held = Arc::clone(&counted);
         let probe: Probe = Box::new(move || Some(Arc::strong_count(&held) as u64));
-        let capacity = DiskSpace::watch(1, Duration::from_millis(5), probe).unwrap();
-        let other = capacity.clone();
-        drop(capacity);
+        let disk = DiskSpace::watch(1, Duration::from_millis(5), probe).unwrap();
+        let other = disk.clone();
+        drop(disk);
         assert_eq!(other.shortage(), None);
         drop(other);
         let deadline = std::time::Instant::now() + Duration::from_secs(10);

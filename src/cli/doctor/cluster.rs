@@ -7,7 +7,7 @@ use crate::client::{CallError, decode, is_exposed, url_of};
 use crate::cluster_files::{FILES, describe_bucket, name, names};
 use crate::context::Endpoint;
 use crate::examination::{Complaint, Examination, HEALTH_LIMIT, complaints, examine, findings_in};
-use crate::leader::RESPONSE_LIMIT;
+use crate::leader::REQUEST_TIMEOUT;
 use crate::output::cell;
 use std::collections::BTreeSet;
 use time::OffsetDateTime;
@@ -73,15 +73,15 @@ pub(super) fn check_cluster(endpoint: &Endpoint, report: &mut Report) -> Result<
     }
     let findings = HealthFinding::merge(reports);
     findings.iter().for_each(|finding| report_health(finding, report));
-    let workers = match client.list_within("workers", RESPONSE_LIMIT).and_then(|body| decode(&body))
-    {
-        Ok(WorkerListResponse { workers, .. }) => workers,
-        Err(error) => {
-            let advice = "set ZKPNET_API_KEY, or use --token-file";
-            report.add(Status::Warning, "workers", error.to_string(), advice);
-            Vec::new()
-        }
-    };
+    let workers =
+        match client.list_within("workers", REQUEST_TIMEOUT).and_then(|body| decode(&body)) {
+            Ok(WorkerListResponse { workers, .. }) => workers,
+            Err(error) => {
+                let advice = "set ZKPNET_API_KEY, or use --token-file";
+                report.add(Status::Warning, "workers", error.to_string(), advice);
+                Vec::new()
+            }
+        };
     check_workers(&workers, findings.iter().any(|finding| finding.code == "no_worker"), report);
     check_versions(members, &workers, report);
     check_circuits(&client, report);

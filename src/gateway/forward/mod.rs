@@ -72,7 +72,7 @@ pub(super) async fn single_write(
     let mut outgoing = outgoing(&request, &state, Method::POST, &id)?;
     outgoing.headers.insert(CONNECTION, HeaderValue::from_static("close"));
     let mut received = receive(&request, payload, &limits).await?;
-    let _capacity = capacity(&state.writes, &outgoing)?;
+    let _reservation = take_share(&state.writes, &outgoing)?;
     outgoing.body = Bytes::from(received.take_bytes());
     let leader = state.coordinators.leader().await.ok_or_else(|| {
         let detail = "the cluster has no leader that can be reached; nothing was stored";
@@ -170,14 +170,14 @@ fn write_in_slot(
     mut received: Option<Received>,
     wait: Duration,
 ) -> Result<JoinHandle<Result<Reply, Problem>>, Problem> {
-    let capacity = capacity(slots, &outgoing)?;
+    let reservation = take_share(slots, &outgoing)?;
     outgoing.body =
         received.as_mut().map(|body| Bytes::from(body.take_bytes())).unwrap_or_default();
     let coordinators = Arc::clone(&state.coordinators);
     let retries = RetryPolicy::new(state.failover_wait);
     let limit = state.request_timeout + state.failover_wait + wait;
     Ok(state.runtime.spawn(async move {
-        let _held = (capacity, received);
+        let _held = (reservation, received);
         write(&coordinators, outgoing, retries, limit).await
     }))
 }
@@ -219,9 +219,9 @@ async fn ask(
 ) -> Result<HttpResponse, Problem> {
     // Questions that wait for tasks must not take the places of writes.
     let is_waiting = waits(&outgoing.target).is_some();
-    let capacity = capacity(if is_waiting { &state.waits } else { &state.writes }, &outgoing)?;
+    let reservation = take_share(if is_waiting { &state.waits } else { &state.writes }, &outgoing)?;
     outgoing.body = Bytes::from(received.take_bytes());
-    let reply = put_read(state, outgoing, attempt_limit, (capacity, Some(received))).await;
+    let reply = put_read(state, outgoing, attempt_limit, (reservation, Some(received))).await;
     answer(reply?)
 }
 
@@ -240,9 +240,10 @@ pub(super) async fn read_in_slot(
     state: &web::Data<GatewayState>,
     outgoing: Outgoing,
 ) -> Result<Reply, Problem> {
-    let waiting = waits(&outgoing.target).map(|_| capacity(&state.waits, &outgoing)).transpose()?;
-    let capacity = capacity(&state.reads, &outgoing)?;
-    put_read(state, outgoing, ATTEMPT_LIMIT, (capacity, waiting)).await
+    let waiting =
+        waits(&outgoing.target).map(|_| take_share(&state.waits, &outgoing)).transpose()?;
+    let reservation = take_share(&state.reads, &outgoing)?;
+    put_read(state, outgoing, ATTEMPT_LIMIT, (reservation, waiting)).await
 }
 
 async fn put_read<H: Send + 'static>(
@@ -274,7 +275,7 @@ async fn put_read<H: Send + 'static>(
 }
 
 /// Takes a slot from the share of the request's credential.
-fn capacity(of: &Shares, outgoing: &Outgoing) -> Result<Share, Problem> {
+fn take_share(of: &Shares, outgoing: &Outgoing) -> Result<Share, Problem> {
     let full = |_| {
         Problem::new(ProblemCode::Overloaded, "too many requests are in hand; nothing was stored")
     };

@@ -7,7 +7,7 @@
 use super::reads::ATTEMPT_LIMIT;
 use super::refusals::{Refusals, no_answer};
 use super::retries::RetryPolicy;
-use super::{EndsWithClient, answer, capacity, lost, outgoing};
+use super::{EndsWithClient, answer, lost, outgoing, take_share};
 use crate::GatewayState;
 use crate::coordinators::{Coordinators, Outgoing, Reply};
 use actix_web::body::BodyStream;
@@ -42,7 +42,7 @@ pub(crate) async fn stream(
     let is_head = request.method() == actix_web::http::Method::HEAD;
     let method = if is_head { Method::HEAD } else { Method::GET };
     let outgoing = outgoing(&request, &state, method, &id)?;
-    let held = [capacity(&state.waits, &outgoing)?, capacity(&state.reads, &outgoing)?];
+    let held = [take_share(&state.waits, &outgoing)?, take_share(&state.reads, &outgoing)?];
     let coordinators = Arc::clone(&state.coordinators);
     let retries = RetryPolicy::new(state.failover_wait);
     let begin = async move { begin_stream(&coordinators, &outgoing, retries).await };

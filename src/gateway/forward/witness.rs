@@ -4,7 +4,7 @@
 //! leader first. After a failure, the client gets an error that lets it try again.
 
 use super::retries::{ReplyClass, RetryPolicy, classify};
-use super::{capacity, quota_owner_of};
+use super::{quota_owner_of, take_share};
 use crate::coordinators::{Coordinator, Outgoing, Reply};
 use crate::{GatewayState, view};
 use actix_web::{HttpRequest, web};
@@ -51,7 +51,7 @@ pub(super) async fn forward(
     bytes: u64,
     limits: &Limits,
 ) -> Result<Reply, Problem> {
-    let _capacity = capacity(&state.writes, outgoing)?;
+    let _reservation = take_share(&state.writes, outgoing)?;
     let coordinators = &state.coordinators;
     let leader = leader(state).await?;
     let mut body = Passing {

@@ -115,7 +115,7 @@ pub(super) struct BatchResponse {
 )]
 pub(crate) async fn submit(call: Call, payload: Payload) -> ApiResult {
     let idempotency_key = idempotency_key(call.request.headers())?;
-    let (mut orders, _capacity) =
+    let (mut orders, _reservation) =
         read_body(&call.request, payload, &call.limits, decode_batch).await?;
     orders.iter_mut().for_each(|order| order.options.submitted_by = Some(call.caller_id()));
     if let Some(position) = orders.iter().position(|order| {

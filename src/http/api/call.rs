@@ -4,7 +4,7 @@ use crate::access::{Caller, count_submissions};
 use crate::problem::{FieldError, Problem};
 use crate::request::{Json, RequestId, read_json, span_of};
 use crate::state::{AppState, Limits};
-use crate::timing::Sight;
+use crate::timing::TimingVisibility;
 use actix_web::web::{Data, Payload};
 use actix_web::{FromRequest, HttpRequest, HttpResponse, dev};
 use std::future::{Ready, ready};
@@ -44,8 +44,8 @@ impl Call {
         self.caller.id(&self.request, &self.state)
     }
 
-    pub(super) fn sight(&self) -> Sight {
-        Sight::new(&self.request, &self.state, self.caller)
+    pub(super) fn timing_visibility(&self) -> TimingVisibility {
+        TimingVisibility::new(&self.request, &self.state, self.caller)
     }
 
     /// Counts a submission against the tenant's rate, unless it is a retry.

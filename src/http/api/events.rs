@@ -17,7 +17,7 @@ use crate::event_source::EVENT_STREAM;
 use crate::problem::Problem;
 use crate::request::Query;
 use crate::state::AppState;
-use crate::timing::Sight;
+use crate::timing::TimingVisibility;
 use actix_web::http::Method;
 use actix_web::http::header::HeaderName;
 use actix_web::web::Path;
@@ -51,7 +51,7 @@ const CLUSTER_LENGTH: usize = 8;
 /// The most reads of a paced stream at one tick. One read has at most 100 changes.
 const READS_PER_TICK: usize = 10;
 
-fn event_document(change: &TaskChange, sight: &Sight) -> EventDocument {
+fn event_document(change: &TaskChange, timing_visibility: &TimingVisibility) -> EventDocument {
     EventDocument {
         task_id: change.task.to_string(),
         status: change.status.into(),
@@ -64,7 +64,7 @@ fn event_document(change: &TaskChange, sight: &Sight) -> EventDocument {
         .to_owned(),
         circuit: change.circuit.name().to_owned(),
         attempts: change.attempt.0,
-        time: sight.of_submitter(change.submitted_by.as_ref()).text(change.at),
+        time: timing_visibility.of_submitter(change.submitted_by.as_ref()).text(change.at),
         meta: BTreeMap::new(),
     }
 }
@@ -189,7 +189,7 @@ struct Stream {
     changes: Changes,
     filter: TaskFilter,
     caller: Caller,
-    sight: Sight,
+    timing_visibility: TimingVisibility,
     state: web::Data<AppState>,
     cluster: String,
     opened_at: Instant,
@@ -209,7 +209,7 @@ impl Stream {
             changes,
             filter,
             caller: call.caller,
-            sight: call.sight(),
+            timing_visibility: call.timing_visibility(),
             state: call.state.clone(),
             cluster,
             opened_at: now,
@@ -232,7 +232,7 @@ impl Stream {
 
     /// As [`Self::read`]. A paced stream reads more at once, or it would fall behind.
     fn catch_up(&mut self) -> bool {
-        let reads = if self.sight.is_paced() { READS_PER_TICK } else { 1 };
+        let reads = if self.timing_visibility.is_paced() { READS_PER_TICK } else { 1 };
         for _ in 0..reads {
             let length = self.text.len();
             if !self.read() {
@@ -276,7 +276,10 @@ impl Stream {
             self.add(
                 change.id,
                 "task",
-                &EventDocument { meta: meta(&labels), ..event_document(change, &self.sight) },
+                &EventDocument {
+                    meta: meta(&labels),
+                    ..event_document(change, &self.timing_visibility)
+                },
             );
         }
         is_wanted
@@ -307,7 +310,7 @@ impl Stream {
 async fn next_chunk(mut stream: Stream) -> Option<(io::Result<Bytes>, Stream)> {
     loop {
         if stream.text.is_empty() {
-            stream.sight.until_tick(&stream.state, None).await;
+            stream.timing_visibility.until_tick(&stream.state, None).await;
         }
         if !stream.may_go_on() {
             return None;

@@ -21,7 +21,7 @@ use actix_web::web::Payload;
 use serde_json::Value;
 use std::time::{Duration, Instant};
 use zkpnet_actors::coordinator::intake::Inputs;
-use zkpnet_actors::coordinator::tasks::{Awaited, TaskError, VerifyProof};
+use zkpnet_actors::coordinator::tasks::{CancelOnDrop, TaskError, VerifyProof};
 use zkpnet_api::{SnarkjsProof, SnarkjsResult};
 use zkpnet_ledger::{CircuitId, TaskId, TaskOptions};
 use zkpnet_macros::{api_object, api_request};
@@ -30,7 +30,7 @@ use zkpnet_proof::Bytes32;
 /// The path that waits for a proof even without `wait`.
 pub const GENERATE_PATH: &str = "/api/v1/proof/generate";
 /// With this header, a gateway says that it waits for the proof on behalf of a caller that blocks.
-pub const BLOCKS_HEADER: &str = "x-caller-blocks";
+pub const CALLER_BLOCKING_HEADER: &str = "x-caller-blocks";
 
 /// That the process answers.
 #[api_object(as = Iden3Status)]
@@ -102,30 +102,31 @@ pub(crate) async fn generate(call: Call, payload: Payload) -> ApiResult {
     let wait = requested.unwrap_or_else(|| Wait::new(Duration::MAX, &call.limits));
     let idempotency_key = idempotency_key(call.request.headers())?;
     let decode = move |body: &[u8]| decode_generation(&call.caller, body);
-    let ((circuit, inputs), capacity) =
+    let ((circuit, inputs), reservation) =
         read_body(&call.request, payload, &call.limits, decode).await?;
     call.intake().require(&circuit, idempotency_key.as_ref()).await.map_err(unknown_is_400)?;
     let order = prove::order(&circuit, (inputs, TaskOptions::default()), idempotency_key.clone());
     let arrived = Instant::now();
-    let receipt = if requested.is_none() || call.request.headers().contains_key(BLOCKS_HEADER) {
-        call.submit_in_time(&circuit, order, call.limits.wait_max).await
-    } else {
-        call.submit(order).await
-    };
+    let receipt =
+        if requested.is_none() || call.request.headers().contains_key(CALLER_BLOCKING_HEADER) {
+            call.submit_in_time(&circuit, order, call.limits.wait_max).await
+        } else {
+            call.submit(order).await
+        };
     let receipt = receipt.map_err(unknown_is_400)?.for_key(idempotency_key.as_ref());
     let accepted = receipt.accepted;
-    drop(capacity);
+    drop(reservation);
     // A caller that leaves has no task id, and can come back only with its idempotency key.
     let awaited = (requested.is_none() && idempotency_key.is_none())
         .then(|| call.state.tasks.awaited((call.caller.tenant, accepted.task), &circuit, arrived));
     let view = ended(&call, &accepted, wait).await;
-    awaited.into_iter().for_each(Awaited::release);
+    awaited.into_iter().for_each(CancelOnDrop::release);
     let Some(view) = view else {
         return requested
             .map(|_| respond_accepted(&receipt, call.id))
             .ok_or_else(|| unfinished(accepted.task));
     };
-    let task = result_document(&call.state, &call.sight(), &view);
+    let task = result_document(&call.state, &call.timing_visibility(), &view);
     let task = serde_json::to_value(task).unwrap_or_default();
     let body = generated(accepted.task, task)?;
     Ok(accepted_with(StatusCode::OK, &receipt).content_type(ContentType::json()).body(body))
@@ -214,7 +215,7 @@ pub(crate) async fn verify(call: Call, payload: Payload) -> ApiResult {
         let VerifyRequest { circuit_name, zkp } = VerifyRequest::from_body(body)?;
         Ok((decode_circuit(&call.caller, &circuit_name)?, decode_claim(zkp)))
     };
-    let ((circuit, claim), _capacity) =
+    let ((circuit, claim), _reservation) =
         read_body(&call.request, payload, &call.limits, decode).await?;
     let tenant = call.caller.tenant;
     let find = async || Ok(call.state.tasks.circuit_with_key(tenant, circuit.name())?);

@@ -22,12 +22,12 @@ use actix_web::http::{StatusCode, Uri};
 use actix_web::web::{Path, Payload};
 use std::time::Instant;
 use zeroize::Zeroizing;
-use zkpnet_actors::coordinator::tasks::{Awaited, TaskView};
+use zkpnet_actors::coordinator::tasks::{CancelOnDrop, TaskView};
 use zkpnet_api::SnarkjsProof;
 use zkpnet_base::common::millis;
 use zkpnet_ledger::{
-    FailureKind, FailureReason, IdempotencyKey, Owner, RETRY_KEY_PREFIX, Task, TaskId, TaskOptions,
-    TaskState,
+    FailureKind, FailureReason, FaultSource, IdempotencyKey, RETRY_KEY_PREFIX, Task, TaskId,
+    TaskOptions, TaskState,
 };
 
 /// How many tasks one call goes through, whose inputs were lost or whose callers have left.
@@ -98,7 +98,7 @@ pub(crate) async fn prove(call: Call, payload: Payload, path: Path<String>) -> A
     let wait = Wait::new(wait_max, &call.limits);
     let mut key = idempotency_key(call.request.headers())?;
     let copy = |body: &[u8]| Ok(Zeroizing::new(body.to_vec()));
-    let (inputs, _capacity) = read_body(&call.request, payload, &call.limits, copy).await?;
+    let (inputs, _reservation) = read_body(&call.request, payload, &call.limits, copy).await?;
     let arrived = Instant::now();
     for _ in 0..TASKS_MAX {
         // The caller cannot fetch a later proof, so the task ends with the wait.
@@ -115,7 +115,7 @@ pub(crate) async fn prove(call: Call, payload: Payload, path: Path<String>) -> A
         let began = Instant::now();
         let view = ended(&call, &receipt.accepted, wait).await;
         // A gateway repeats an interrupted call, and a worker may finish its task meanwhile.
-        awaited.into_iter().for_each(Awaited::release);
+        awaited.into_iter().for_each(CancelOnDrop::release);
         let Some(view) = view else {
             let is_over = began.elapsed() >= wait_max;
             return Err(if is_over { too_late(&call, task.1) } else { interrupted() });
@@ -157,7 +157,7 @@ fn respond(call: &Call, TaskView { task, proof, .. }: &TaskView) -> ApiResult {
     let problem = match &task.state {
         TaskState::Failed { reason: FailureReason::DeadlinePassed, .. } => too_late(call, task.id),
         TaskState::Failed { reason: FailureReason::Permanent(cause), .. }
-            if cause.kind.owner(false) == Owner::Input =>
+            if cause.kind.owner(false) == FaultSource::Input =>
         {
             wrong_is_400(Problem::new(ProblemCode::InvalidInputs, detail))
         }

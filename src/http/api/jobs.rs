@@ -48,10 +48,10 @@ pub(crate) async fn count(call: Call) -> ApiResult {
     let filter = take_job(&mut query, &call)?;
     let wait = query.take_as("wait", parse_duration)?.unwrap_or_default().min(call.limits.wait_max);
     let count = |wait| call.state.tasks.count_job(call.caller.tenant, &filter, wait);
-    let sight = call.sight();
+    let timing_visibility = call.timing_visibility();
     let counts = tokio::select! {
         biased;
-        counts = sight.wait(&call.state, None, wait, count) => counts?,
+        counts = timing_visibility.wait(&call.state, None, wait, count) => counts?,
         // Waiting requests must not delay the shutdown.
         () = call.state.readiness.until_draining() => count(Duration::ZERO).await?,
     };
@@ -67,7 +67,9 @@ pub(crate) async fn count(call: Call) -> ApiResult {
         completed: counts.of(TaskStatus::Completed),
         failed: counts.of(TaskStatus::Failed),
         cancelled: counts.of(TaskStatus::Cancelled),
-        incomplete_before: counts.incomplete_before.map(|at| rfc3339(sight.overall.end(at))),
+        incomplete_before: counts
+            .incomplete_before
+            .map(|at| rfc3339(timing_visibility.overall.end(at))),
         request_id: call.id.0,
     }))
 }

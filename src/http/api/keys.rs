@@ -6,7 +6,7 @@ use crate::problem::{FieldError, Problem};
 use crate::request::{FromFields as _, Json, Query, RequestId, in_range, rfc3339};
 use actix_web::HttpResponse;
 use actix_web::web::{Path, Payload};
-use zkpnet_actors::coordinator::accounts::{Accounts, WantedKey};
+use zkpnet_actors::coordinator::accounts::{Accounts, ApiKeySpec};
 use zkpnet_api::{KeyDocument, KeyListResponse, NewKeyRequest, NewKeyResponse, RotateRequest};
 use zkpnet_ledger::{ApiKey, KeyId, KeyRole, Tenant, UnixMillis};
 
@@ -85,7 +85,7 @@ fn created(new: &NewKey, document: KeyDocument, id: RequestId) -> HttpResponse {
     HttpResponse::Created().json(NewKeyResponse { success: true, key, document, request_id: id.0 })
 }
 
-fn decode_key(body: Json) -> Result<WantedKey, FieldError> {
+fn decode_key(body: Json) -> Result<ApiKeySpec, FieldError> {
     let NewKeyRequest { name, role, tenant, expires_in_seconds, circuit } =
         NewKeyRequest::from_body(body)?;
     let length = name.chars().count();
@@ -100,7 +100,7 @@ fn decode_key(body: Json) -> Result<WantedKey, FieldError> {
         return Err(FieldError::new("role", "must be prove for a key with a `circuit`"));
     }
     let expires_in_ms = seconds.map(|s| s * 1000);
-    Ok(WantedKey { name: name.into(), role, tenant, expires_in_ms, circuit })
+    Ok(ApiKeySpec { name: name.into(), role, tenant, expires_in_ms, circuit })
 }
 
 fn key_id(text: &str) -> Result<KeyId, Problem> {

@@ -92,7 +92,8 @@ pub(crate) async fn prove(call: Call, payload: Payload, path: Path<String>) -> A
         None => Ok(misplaced.map_or_else(|| decode_task(body), Err)),
     };
     let read = read_body(&call.request, payload, &call.limits, decode).await;
-    let (decoded, capacity) = read.map_err(|problem| witness::explained(&call.request, problem))?;
+    let (decoded, reservation) =
+        read.map_err(|problem| witness::explained(&call.request, problem))?;
     call.intake().require(&circuit, idempotency_key.as_ref()).await?;
     let request = order(&circuit, decoded?, idempotency_key);
     let inputs = match &request.input {
@@ -104,7 +105,7 @@ pub(crate) async fn prove(call: Call, payload: Payload, path: Path<String>) -> A
         // `zeroize` wipes spare capacity at once, but elements one by one.
         inputs.clear();
     }
-    drop(capacity);
+    drop(reservation);
     Ok(respond_after(wait, call, &receipt).await)
 }
 

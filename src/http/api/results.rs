@@ -13,7 +13,7 @@ use super::tasks::{note_received, task_id};
 use crate::problem::{FieldError, Problem};
 use crate::request::{FromFields as _, Json, Query, offload, quota_owner_of, text};
 use crate::state::AppState;
-use crate::timing::Sight;
+use crate::timing::TimingVisibility;
 use actix_web::HttpResponse;
 use actix_web::web::Payload;
 use serde::Serialize;
@@ -102,11 +102,11 @@ pub(crate) async fn by_id(call: Call, payload: Payload) -> ApiResult {
     let state = &call.state;
     let get = |limit| GetResults { tenant, tasks: tasks.clone(), limit };
     let read = async |limit| state.tasks.results(get(limit)).await;
-    let sight = call.sight();
-    sight.until_tick(state, None).await;
+    let timing_visibility = call.timing_visibility();
+    timing_visibility.until_tick(state, None).await;
     let views = tokio::select! {
         biased;
-        views = sight.wait(state, None, limit, read) => views?,
+        views = timing_visibility.wait(state, None, limit, read) => views?,
         // Waiting requests must not delay the shutdown.
         () = state.readiness.until_draining() => state.tasks.results(get(Duration::ZERO)).await?,
     };
@@ -229,11 +229,12 @@ async fn show<P: Copy + Send + 'static>(
     bytes_max: usize,
 ) -> Result<Shown<P>, Problem> {
     let state = call.state.clone();
-    let sight = call.sight();
+    let timing_visibility = call.timing_visibility();
     let fill = move || {
         let mut page = Page::new(bytes_max);
-        let documents =
-            all.iter().map(|task| (task.position, document(&state, &sight, &task.view, format)));
+        let documents = all
+            .iter()
+            .map(|task| (task.position, document(&state, &timing_visibility, &task.view, format)));
         let next = page.fill(documents);
         let views = all.into_iter().take(page.items.len()).map(|task| task.view);
         let views: Vec<TaskView> = views.collect();
@@ -248,7 +249,7 @@ async fn show<P: Copy + Send + 'static>(
 
 fn document(
     state: &AppState,
-    sight: &Sight,
+    timing_visibility: &TimingVisibility,
     view: &TaskView,
     format: Option<Format>,
 ) -> TaskDocument {
@@ -257,7 +258,7 @@ fn document(
         let signals = view.task.public_inputs.iter().map(|input| little_endian(&input.0));
         Some(exported(format, &proof.points(), &signals.collect::<Vec<_>>()))
     });
-    TaskDocument { export, ..result_document(state, sight, view) }
+    TaskDocument { export, ..result_document(state, timing_visibility, view) }
 }
 
 /// One warning for each circuit whose proofs can be forged.

@@ -102,9 +102,9 @@ fn refusal(parent: &str, error: &ReadError) -> FieldError {
 /// Values that the tree has not kept become null, which no reader accepts as a number.
 fn value(json: Json) -> Value {
     match json {
-        Json::Null | Json::Incomplete(_) | Json::Verbatim(_) => Value::Null,
+        Json::Null | Json::OtherNumber(_) | Json::Verbatim(_) => Value::Null,
         Json::Bool(value) => value.into(),
-        Json::Whole(number) => number.into(),
+        Json::U64(number) => number.into(),
         Json::Text(text) => text.into(),
         Json::Array(items) => items.into_iter().map(value).collect(),
         Json::Object(fields) => {

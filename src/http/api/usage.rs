@@ -189,7 +189,7 @@ pub(crate) async fn totals(call: Call) -> ApiResult {
     let mut query = Query::of(&call.request, &["month", "from", "to", "group_by", "tenant"])?;
     let selection = Selection {
         caller: call.caller,
-        precision: call.sight().overall,
+        precision: call.timing_visibility().overall,
         days: days(&mut query, Day::of(call.state.raft.now()))?,
         tenant: query.take("tenant"),
         grouping: query.take_as("group_by", Grouping::parse)?.unwrap_or(Grouping::USUAL),

@@ -37,7 +37,7 @@ const SIGNALS_MAX: usize = PUBLIC_SIGNALS_CEILING;
 /// Longest name or digest of a circuit, in characters.
 const CIRCUIT_LENGTH_MAX: usize = 64;
 /// How long a request with a key of its own waits for its turn.
-const TURN_LIMIT: Duration = Duration::from_secs(2);
+const QUEUE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A proof and the statement to check it against. It needs `circuit` or `verifying_key`, and one of
 /// the three fields for public signals.
@@ -144,7 +144,7 @@ struct DecodedRequest {
 pub(crate) async fn verify(call: Call, payload: Payload) -> ApiResult {
     check_content_type(&call.request)?;
     let DecodedRequest { circuit, proof, signals, signals_field, key_digest, own_key, task } =
-        read_body(&call.request, payload, &call.limits, decode_claim).await?.0;
+        read_body(&call.request, payload, &call.limits, decode_verify_request).await?.0;
     let mut registered = None;
     if let Some(name) = circuit.clone().or_else(|| key_digest.map(|key| key.to_string())) {
         registered = Some(
@@ -153,7 +153,7 @@ pub(crate) async fn verify(call: Call, payload: Payload) -> ApiResult {
     }
     let task = match task {
         Some(task) => {
-            call.sight().until_tick(&call.state, Some(task)).await;
+            call.timing_visibility().until_tick(&call.state, Some(task)).await;
             Some(completed(&call.state, &call.caller, task).await?)
         }
         None => None,
@@ -170,7 +170,7 @@ pub(crate) async fn verify(call: Call, payload: Payload) -> ApiResult {
         .iter()
         .chain(key_of_task)
         .try_for_each(|key| call.state.tasks.require_accepted(key))?;
-    let (other_key, failure) = match (own_key, &registered) {
+    let (key_mismatch, failure) = match (own_key, &registered) {
         (Some(key), _) => {
             let expected = registered.iter().chain(key_of_task).cloned().collect();
             with_own_key(&call.limits, &call.caller, key, expected, proof, &signals).await?
@@ -181,8 +181,8 @@ pub(crate) async fn verify(call: Call, payload: Payload) -> ApiResult {
         }
         (None, None) => return Err(Problem::field("circuit", "is missing")),
     };
-    let other_signal = task.and_then(|(task, _)| other_signal(&call.state, &task, &signals));
-    let reason = other_key.or(other_signal).or(failure);
+    let signal_mismatch = task.and_then(|(task, _)| signal_mismatch(&call.state, &task, &signals));
+    let reason = key_mismatch.or(signal_mismatch).or(failure);
     let values = || signals.iter().map(Bytes32::to_string);
     let names = names.filter(|names| names.len() == signals.len());
     Ok(HttpResponse::Ok().json(VerifyResponse {
@@ -264,7 +264,7 @@ async fn with_own_key(
         let fails = || "the proof does not hold for these inputs and this key".to_owned();
         Ok((other, (!holds).then(fails)))
     };
-    offload_within(limits, QuotaOwner::Tenant(tenant), TURN_LIMIT, check).await?
+    offload_within(limits, QuotaOwner::Tenant(tenant), QUEUE_TIMEOUT, check).await?
 }
 
 fn invalid_proof(error: impl std::error::Error) -> Problem {
@@ -272,14 +272,14 @@ fn invalid_proof(error: impl std::error::Error) -> Problem {
 }
 
 /// Names the first public signal that differs from that of the task.
-fn other_signal(state: &AppState, task: &Task, given: &[Bytes32]) -> Option<String> {
+fn signal_mismatch(state: &AppState, task: &Task, given: &[Bytes32]) -> Option<String> {
     let of_task = named_inputs(task, &input_names(&state.circuits, task));
     let mut pairs = of_task.iter().zip(given);
     let ((name, value), _) = pairs.find(|((_, value), given)| *value != given.to_string())?;
     Some(format!("the task's public input {name} is {value}"))
 }
 
-fn decode_claim(body: &[u8]) -> Result<DecodedRequest, Problem> {
+fn decode_verify_request(body: &[u8]) -> Result<DecodedRequest, Problem> {
     let mut body = parse_with_signals(body, &SIGNALS, 0)?;
     // rapidsnark writes null for a circuit without public signals.
     for name in SIGNALS {
@@ -431,7 +431,7 @@ mod tests {
     use super::*;
 
     fn refusal(body: &str) -> String {
-        let claim = decode_claim(body.as_bytes());
+        let claim = decode_verify_request(body.as_bytes());
         claim.err().map(|error| error.to_string()).unwrap_or_default()
     }
 

@@ -232,7 +232,7 @@ pub(crate) async fn deliveries(call: Call, path: Path<String>) -> ApiResult {
     let webhook = webhook_id(&path)?;
     let is_wanted =
         |delivery: &&Delivery| status.as_ref().is_none_or(|status| delivery.status() == status);
-    let precision = call.sight().overall;
+    let precision = call.timing_visibility().overall;
     let read = |ledger: &Ledger| {
         let dropped = ledger.webhook(tenant, webhook)?.dropped;
         let latest = ledger.deliveries_of(tenant, webhook).take(DELIVERIES_SCANNED_MAX);

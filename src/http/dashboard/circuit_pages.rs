@@ -13,7 +13,7 @@ use crate::api::circuits::{catalog_document, user_circuit_document};
 use crate::api::formats::{DevKey, contract};
 use crate::problem::{Problem, ProblemCode};
 use crate::state::AppState;
-use crate::timing::Sight;
+use crate::timing::TimingVisibility;
 use actix_web::{HttpRequest, HttpResponse, web};
 use maud::{Html, html};
 use zkpnet_api::CircuitDocument;
@@ -110,8 +110,9 @@ pub(crate) async fn one(
     let viewer = Viewer::new(caller, &state);
     let range = chosen_range(&request)?;
     let circuit = circuits::one(&state, &caller, &path).await?;
-    let sight = Sight::new(&request, &state, caller);
-    let (mut history, _guard) = History::read(&state, &sight, Some(caller.tenant), range).await?;
+    let timing_visibility = TimingVisibility::new(&request, &state, caller);
+    let (mut history, _guard) =
+        History::read(&state, &timing_visibility, Some(caller.tenant), range).await?;
     let id = caller.circuit(&circuit.circuit).ok();
     history.activity.ended.retain(|ending| Some(&ending.circuit) == id.as_ref());
     let versions = id.as_ref().filter(|id| is_own(id)).map(|id| state.circuits.history(id));

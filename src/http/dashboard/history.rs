@@ -5,7 +5,7 @@ use super::time_range::TimeRange;
 use super::timeline::{Timeline, Times};
 use crate::problem::Problem;
 use crate::state::AppState;
-use crate::timing::{Precision, Sight};
+use crate::timing::{Precision, TimingVisibility};
 use std::sync::LazyLock;
 use std::time::Duration;
 use zkpnet_actors::coordinator::files::{KeyedGuard, KeyedMutex};
@@ -56,15 +56,16 @@ impl History {
     /// Without a tenant, it reads the tasks of all. Keep the guard for as long as the history.
     pub(super) async fn read(
         state: &AppState,
-        sight: &Sight,
+        timing_visibility: &TimingVisibility,
         tenant: Option<TenantId>,
         range: TimeRange,
     ) -> Result<(Self, KeyedGuard), Problem> {
         let guard = READERS.lock(tenant.unwrap_or(TenantId::DEFAULT)).await;
         let period = Duration::from_millis(range.length_ms);
-        let activity = state.tasks.activity(tenant, period, |task| ending(task, sight)).await?;
+        let activity =
+            state.tasks.activity(tenant, period, |task| ending(task, timing_visibility)).await?;
         let deleted = state.tasks.deleted_until(tenant).await?;
-        Ok((Self::new(range, activity, deleted).rounded(sight.overall), guard))
+        Ok((Self::new(range, activity, deleted).rounded(timing_visibility.overall), guard))
     }
 
     fn rounded(mut self, precision: Precision) -> Self {
@@ -123,12 +124,12 @@ impl History {
     }
 }
 
-fn ending(task: &Task, sight: &Sight) -> Ending {
+fn ending(task: &Task, timing_visibility: &TimingVisibility) -> Ending {
     let at = task.finished_at().unwrap_or(task.created_at);
     let end = match &task.state {
-        TaskState::Completed { .. } => {
-            End::Proved(sight.of(task).is_exact().then(|| Timeline::from_task(task, at).times()))
-        }
+        TaskState::Completed { .. } => End::Proved(
+            timing_visibility.of(task).is_exact().then(|| Timeline::from_task(task, at).times()),
+        ),
         TaskState::Failed { reason, .. } => End::Failed(cause(reason, &task.attempts)),
         _ => End::Cancelled,
     };

@@ -6,7 +6,7 @@ use crate::access;
 use crate::auth::browser::{login_cookie, logout_cookie};
 use crate::problem::{PROBLEM_CODE_HEADER, Problem, ProblemCode};
 use crate::request::receive;
-use crate::state::{AppState, BODY_FREE_BYTES, Limits};
+use crate::state::{AppState, BODY_UNMETERED_BYTES, Limits};
 use actix_web::http::StatusCode;
 use actix_web::http::header::{HeaderName, HeaderValue, LOCATION, SET_COOKIE};
 use actix_web::{HttpRequest, HttpResponse, web};
@@ -78,7 +78,7 @@ pub(crate) async fn log_in(
     limits: web::Data<Limits>,
 ) -> Result<HttpResponse, Problem> {
     // Anyone may send this form. A larger one would take memory from requests with a key.
-    let body_bytes_max = limits.body_bytes_max.min(BODY_FREE_BYTES);
+    let body_bytes_max = limits.body_bytes_max.min(BODY_UNMETERED_BYTES);
     let limits = Limits { body_bytes_max, ..limits.get_ref().clone() };
     let form = receive(&request, payload, &limits).await?.take_bytes();
     let form = std::str::from_utf8(&form).unwrap_or_default();

@@ -45,7 +45,7 @@ pub(super) use usage_page::show as usage;
 use super::access::Caller;
 use super::problem::{Problem, ProblemCode};
 use super::state::AppState;
-use super::timing::Sight;
+use super::timing::TimingVisibility;
 use actix_web::http::StatusCode;
 use actix_web::http::header::{
     CACHE_CONTROL, CONTENT_DISPOSITION, CONTENT_SECURITY_POLICY, REFERRER_POLICY, VARY,
@@ -254,8 +254,8 @@ pub(super) async fn start(
     let caller = request.extensions().get::<Caller>().copied();
     let caller = caller.ok_or_else(|| Problem::internal("the request was not authenticated"))?;
     let viewer = Viewer::new(caller, state);
-    let sight = Sight::new(request, state, caller);
-    let main = overview::main(&viewer, &sight, state, chosen_range(request)?).await?;
+    let timing_visibility = TimingVisibility::new(request, state, caller);
+    let main = overview::main(&viewer, &timing_visibility, state, chosen_range(request)?).await?;
     Ok(page("Overview", Section::Overview, &viewer, main))
 }
 

@@ -12,7 +12,7 @@ use crate::api::tasks::document::waiting_for_text;
 use crate::api::workers::{gpu_document, restriction_document};
 use crate::problem::Problem;
 use crate::state::AppState;
-use crate::timing::Sight;
+use crate::timing::TimingVisibility;
 use maud::{Html, html};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -37,13 +37,13 @@ const FLEET_LIMIT: Duration = Duration::from_secs(1);
 
 pub(super) async fn main(
     viewer: &Viewer,
-    sight: &Sight,
+    timing_visibility: &TimingVisibility,
     state: &AppState,
     range: TimeRange,
 ) -> Result<Html, Problem> {
     let sees_all = viewer.caller.is_operator && state.raft.with_ledger(Ledger::has_other_tenants);
     let tenant = (!sees_all).then_some(viewer.caller.tenant);
-    let (history, _guard) = History::read(state, sight, tenant, range).await?;
+    let (history, _guard) = History::read(state, timing_visibility, tenant, range).await?;
     let health = Health::read(viewer, state, &history).await?;
     let mut workers = html! {};
     let mut last = html! {};

@@ -65,11 +65,11 @@ impl TimeAxis {
         durations: impl Iterator<Item = (UnixMillis, u64)>,
     ) -> Html {
         let spreads: Vec<_> =
-            self.columns(durations).into_iter().map(Spread::from_values).collect();
+            self.columns(durations).into_iter().map(Percentiles::from_values).collect();
         let longest = spreads.iter().flatten().map(|spread| spread.high).max();
         let scale = Scale::from_durations(longest.unwrap_or(0));
-        let bar = |(position, spread): (u64, Option<Spread>)| {
-            let Spread { median, high } = spread?;
+        let bar = |(position, spread): (u64, Option<Percentiles>)| {
+            let Percentiles { median, high } = spread?;
             let text = format!("median {}, 95th percentile {}", duration(median), duration(high));
             let lower = scale.height(median);
             Some(self.bar(position, &text, lower, "high", scale.height(high) - lower))
@@ -257,12 +257,12 @@ fn round_steps() -> impl Iterator<Item = u64> {
 
 /// The median and the 95th percentile. Both are values that occurred.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Spread {
+pub(super) struct Percentiles {
     pub(super) median: u64,
     pub(super) high: u64,
 }
 
-impl Spread {
+impl Percentiles {
     /// `None` without values.
     pub(super) fn from_values(mut values: Vec<u64>) -> Option<Self> {
         let mut percentile = |percent: usize| {
@@ -387,10 +387,10 @@ mod tests {
     #[test]
     fn percentiles_are_values_that_occurred() {
         assert_eq!(
-            Spread::from_values((1..=100).rev().collect()),
-            Some(Spread { median: 50, high: 95 })
+            Percentiles::from_values((1..=100).rev().collect()),
+            Some(Percentiles { median: 50, high: 95 })
         );
-        assert_eq!(Spread::from_values(vec![7]), Some(Spread { median: 7, high: 7 }));
-        assert_eq!(Spread::from_values(Vec::new()), None);
+        assert_eq!(Percentiles::from_values(vec![7]), Some(Percentiles { median: 7, high: 7 }));
+        assert_eq!(Percentiles::from_values(Vec::new()), None);
     }
 }

@@ -15,7 +15,7 @@ use crate::oversight::Scope;
 use crate::problem::Problem;
 use crate::request::Query;
 use crate::state::AppState;
-use crate::timing::Sight;
+use crate::timing::TimingVisibility;
 use actix_web::http::header::LOCATION;
 use actix_web::{HttpRequest, HttpResponse, web};
 use maud::{Html, html};
@@ -118,9 +118,9 @@ pub(crate) async fn list(
     if let Ok(circuit) = reader.circuit(&wanted.circuit) {
         wanted.circuit = circuit.name().to_owned();
     }
-    let sight = Sight::new(&request, &state, caller);
+    let timing_visibility = TimingVisibility::new(&request, &state, caller);
     let mut filter = wanted.filter(&reader, now)?;
-    filter.since = filter.since.map(|since| sight.overall.time(since));
+    filter.since = filter.since.map(|since| timing_visibility.overall.time(since));
     let cursor = Some(field("cursor")).filter(|cursor| !cursor.is_empty());
     let before = cursor.map(|cursor| decode(&cursor, &filter)).transpose();
     let before = before.map_err(|error| Problem::field("cursor", error.to_string()))?;
@@ -139,12 +139,12 @@ pub(crate) async fn list(
     let tasks = if has_none {
         first_task(&circuits, &viewer)
     } else {
-        table(now, &found, can_change, &sight)
+        table(now, &found, can_change, &timing_visibility)
     };
     wanted.since = filter.since.map(|since| since.0.to_string()).unwrap_or_default();
     let main = html! {
         (filters)
-        @if let Some(counts) = &counts { (job_summary(counts, now, sight.overall)) }
+        @if let Some(counts) = &counts { (job_summary(counts, now, timing_visibility.overall)) }
         section #tasks { (tasks) }
         @if can_change { (chosen()) }
         nav.pages aria-label="Pages of the list" {
@@ -254,7 +254,12 @@ fn chosen() -> Html {
     }
 }
 
-fn table(now: UnixMillis, found: &TaskList, can_change: bool, sight: &Sight) -> Html {
+fn table(
+    now: UnixMillis,
+    found: &TaskList,
+    can_change: bool,
+    timing_visibility: &TimingVisibility,
+) -> Html {
     if found.tasks.is_empty() {
         let more = found.next_before.map(|_| " There may be one among the older tasks.");
         return html! { p.empty { "No such task." (more.unwrap_or_default()) } };
@@ -274,7 +279,7 @@ fn table(now: UnixMillis, found: &TaskList, can_change: bool, sight: &Sight) -> 
     let row = |task: &Task| {
         let name = name(task);
         let status = task.status();
-        let precision = sight.of(task);
+        let precision = timing_visibility.of(task);
         let timeline = precision.is_exact().then(|| Timeline::from_task(task, now));
         html! {
             @if can_choose {

@@ -13,14 +13,14 @@ use crate::oversight::Scope;
 use crate::problem::{Problem, ProblemCode};
 use crate::request::rfc3339;
 use crate::state::AppState;
-use crate::timing::{Precision, Sight};
+use crate::timing::{Precision, TimingVisibility};
 use actix_web::{HttpRequest, HttpResponse, web};
 use maud::{Html, html};
 use serde_json::json;
 use zkpnet_actors::coordinator::raft_node::Consistency;
 use zkpnet_actors::coordinator::tasks::{GetTask, TaskView};
 use zkpnet_export::{evm, snarkjs};
-use zkpnet_ledger::{KeyRole, Outlook, Task, TaskState, TaskStatus, UnixMillis};
+use zkpnet_ledger::{Forecast, KeyRole, Task, TaskState, TaskStatus, UnixMillis};
 
 pub(crate) async fn one(
     request: HttpRequest,
@@ -33,9 +33,9 @@ pub(crate) async fn one(
     let scope = Scope::of_task(&request, &state, caller, task, consistency).await?;
     let get = GetTask { tenant: scope.reader.tenant, task, consistency };
     let view = state.tasks.get(get).await?;
-    let outlook = match view.task.is_open() {
+    let forecast = match view.task.is_open() {
         true => state.tasks.explain(get).await?.1,
-        false => Outlook::default(),
+        false => Forecast::default(),
     };
     // The page has all of a failure, but a proof must be downloaded.
     if view.proof.is_none() {
@@ -43,14 +43,14 @@ pub(crate) async fn one(
     }
     let now = state.raft.now();
     let viewer = Viewer::new(caller, &state);
-    let sight = Sight::new(&request, &state, caller);
-    let precision = sight.of(&view.task);
+    let timing_visibility = TimingVisibility::new(&request, &state, caller);
+    let precision = timing_visibility.of(&view.task);
     let names = input_names(&state.circuits, &view.task);
     let signals = named_inputs(&view.task, &names);
     let has_contract =
         key_of_task(&state, &view.task).ok().flatten().is_some_and(|key| !is_dev(&key));
     let main = html! {
-        (head(&view, &outlook, now, &scope, &sight))
+        (head(&view, &forecast, now, &scope, &timing_visibility))
         p.said #said role="status" data-keep {}
         @if precision.is_exact() {
             (course(&view.task, now))
@@ -66,10 +66,16 @@ pub(crate) async fn one(
 }
 
 /// What has become of the task, and what can be done with it.
-fn head(view: &TaskView, outlook: &Outlook, now: UnixMillis, scope: &Scope, sight: &Sight) -> Html {
+fn head(
+    view: &TaskView,
+    forecast: &Forecast,
+    now: UnixMillis,
+    scope: &Scope,
+    timing_visibility: &TimingVisibility,
+) -> Html {
     let task = &view.task;
     let took = exact_duration(Timeline::from_task(task, now).total_ms);
-    let precision = sight.of(task);
+    let precision = timing_visibility.of(task);
     let ended = |word: &str, link: &str| match precision {
         Precision::Exact => format!("{word} {link} {took}"),
         Precision::Coarse => word.to_owned(),
@@ -85,13 +91,13 @@ fn head(view: &TaskView, outlook: &Outlook, now: UnixMillis, scope: &Scope, sigh
         }
         TaskState::Leased(lease) => (format!("{} makes the proof", lease.worker), None),
         TaskState::Pending { .. } => {
-            let reason = outlook.waiting_for.as_ref().map(|reason| precision.waiting_for(reason));
+            let reason = forecast.waiting_for.as_ref().map(|reason| precision.waiting_for(reason));
             ("Waiting".to_owned(), reason.as_ref().map(waiting_for_text))
         }
     };
-    let ahead = outlook.tasks_ahead.filter(|ahead| *ahead > 0);
+    let ahead = forecast.tasks_ahead.filter(|ahead| *ahead > 0);
     let ahead = ahead.map(|ahead| format!("{} before it. ", count(ahead, "task")));
-    let soon = outlook.ends_in_ms.map(|ms| sight.overall.estimate_ms(ms));
+    let soon = forecast.ends_in_ms.map(|ms| timing_visibility.overall.estimate_ms(ms));
     let soon = soon.map(|ms| format!("Probably completed in {}.", duration(ms)));
     let class = if task.status() == TaskStatus::Failed { "bad" } else { "quiet" };
     let button = |class: &str, action: &str, text: &str| {

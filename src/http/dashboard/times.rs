@@ -5,7 +5,7 @@
 
 use super::circuit_names::is_own;
 use super::history::{Gap, History};
-use super::plot::Spread;
+use super::plot::Percentiles;
 use super::tenants::tasks_link;
 use super::timeline::{Part, Times};
 use super::words::{count, duration, number};
@@ -32,8 +32,8 @@ impl Ended {
         self.proved + self.failed
     }
 
-    fn spread(&self, part: Part) -> Option<Spread> {
-        Spread::from_values(self.proofs.iter().map(|(_, times)| times.get(part)).collect())
+    fn spread(&self, part: Part) -> Option<Percentiles> {
+        Percentiles::from_values(self.proofs.iter().map(|(_, times)| times.get(part)).collect())
     }
 }
 
@@ -62,7 +62,7 @@ pub(super) fn throughput(history: &History) -> Html {
     html! {
         section #plots {
             .head { h2 { "The last " (history.range.words) } (history.range.links()) }
-            (reach(history))
+            (coverage_note(history))
             @if proved + failed == 0 {
                 p.empty { "No proof and no failure in this time." }
             } @else {
@@ -85,7 +85,7 @@ pub(super) fn throughput(history: &History) -> Html {
 }
 
 /// How far back the data reaches.
-fn reach(history: &History) -> Html {
+fn coverage_note(history: &History) -> Html {
     let cut = |since: UnixMillis, why: &str| {
         let length = duration(history.activity.now.0.saturating_sub(since.0));
         format!("The data is complete only for the last {length}. {why}.")
@@ -95,7 +95,7 @@ fn reach(history: &History) -> Html {
         Some(Gap::Deleted(since)) => cut(since, "Older tasks have been deleted from the ledger"),
         Some(Gap::TooMany(since)) => cut(since, "The range has more tasks than one page reads"),
     };
-    html! { p.reach.cut[history.gap.is_some()] { (text) " Times of day are in UTC." } }
+    html! { p.coverage_note.cut[history.gap.is_some()] { (text) " Times of day are in UTC." } }
 }
 
 /// The charts of a circuit's own page. The history has only that circuit's tasks.
@@ -164,8 +164,8 @@ fn row(history: &History, id: &CircuitId, ended: &Ended) -> Html {
     }
 }
 
-fn texts(spread: Option<Spread>) -> [String; 2] {
-    let both = spread.map(|Spread { median, high }| [median, high].map(duration));
+fn texts(spread: Option<Percentiles>) -> [String; 2] {
+    let both = spread.map(|Percentiles { median, high }| [median, high].map(duration));
     both.unwrap_or_else(|| ["–", "–"].map(str::to_owned))
 }
 

@@ -8,7 +8,7 @@ use crate::api::usage::{Grouping, Selection};
 use crate::problem::Problem;
 use crate::request::days::{month_of, month_text, parse_day, parse_month};
 use crate::state::AppState;
-use crate::timing::Sight;
+use crate::timing::TimingVisibility;
 use actix_web::{HttpRequest, HttpResponse, web};
 use maud::{Html, html};
 use std::cmp::Reverse;
@@ -31,7 +31,7 @@ pub(crate) async fn show(
     };
     let tenant = parameter(&request, "tenant");
     let is_by_tenant = caller.is_operator && tenant.is_none();
-    let precision = Sight::new(&request, &state, caller).overall;
+    let precision = TimingVisibility::new(&request, &state, caller).overall;
     let select = |grouping| Selection {
         caller,
         precision,

@@ -12,7 +12,7 @@ use super::quota_owner::quota_owner_of;
 use super::zstd;
 use crate::access::{self, Caller};
 use crate::problem::{FieldError, Problem, ProblemCode};
-use crate::state::{AppState, BODY_FREE_BYTES, Limits};
+use crate::state::{AppState, BODY_UNMETERED_BYTES, Limits};
 use actix_web::http::header::{CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE, HeaderMap};
 use actix_web::{HttpMessage, HttpRequest, web};
 use bytes::Bytes;
@@ -31,7 +31,7 @@ const THREAD_WAIT: Duration = Duration::from_secs(8);
 /// A body in memory. It holds a share of [`Limits::body_capacity`], and a large one a turn.
 pub struct Received {
     bytes: Vec<u8>,
-    capacity: Share,
+    reservation: Share,
     /// The size that the body is expected to reach.
     expected: usize,
     turn: Option<Turn>,
@@ -41,7 +41,7 @@ impl Received {
     pub(crate) fn new(limits: &Limits, quota_owner: QuotaOwner, expected: usize) -> Self {
         Self {
             bytes: Vec::new(),
-            capacity: limits.body_capacity.empty(quota_owner),
+            reservation: limits.body_capacity.empty(quota_owner),
             expected,
             turn: None,
         }
@@ -51,7 +51,7 @@ impl Received {
     /// `Content-Length` alone.
     pub(crate) fn append(&mut self, chunk: &[u8]) -> Result<(), Problem> {
         let length = self.bytes.len() + chunk.len();
-        self.capacity.grow_to(length.saturating_sub(BODY_FREE_BYTES)).map_err(|_| {
+        self.reservation.grow_to(length.saturating_sub(BODY_UNMETERED_BYTES)).map_err(|_| {
             let detail = "too many large requests at once; nothing was stored";
             Problem::new(ProblemCode::Overloaded, detail)
         })?;
@@ -72,7 +72,7 @@ impl Received {
     }
 
     pub(crate) fn into_parts(self) -> (Vec<u8>, Share) {
-        (self.bytes, self.capacity)
+        (self.bytes, self.reservation)
     }
 
     /// Takes the bytes out. Their share of the memory stays reserved while `self` lives.
@@ -351,9 +351,9 @@ mod tests {
     #[test]
     fn a_body_takes_what_it_has_beyond_the_free_bytes_and_no_spare_capacity() {
         let limits = limits();
-        assert!(body(&limits, 1, BODY_FREE_BYTES + CAPACITY + 1).is_none());
-        let received = body(&limits, 1, BODY_FREE_BYTES + CAPACITY).unwrap();
-        assert_eq!(received.bytes.capacity(), BODY_FREE_BYTES + CAPACITY);
+        assert!(body(&limits, 1, BODY_UNMETERED_BYTES + CAPACITY + 1).is_none());
+        let received = body(&limits, 1, BODY_UNMETERED_BYTES + CAPACITY).unwrap();
+        assert_eq!(received.bytes.capacity(), BODY_UNMETERED_BYTES + CAPACITY);
     }
 
     #[tokio::test]
@@ -367,19 +367,19 @@ mod tests {
             compressed.append(&frame).unwrap();
             decompressed(compressed, &limits, quota_owner).await
         };
-        let refused = content(BODY_FREE_BYTES + CAPACITY + 1).await.err().unwrap();
+        let refused = content(BODY_UNMETERED_BYTES + CAPACITY + 1).await.err().unwrap();
         assert_eq!(refused.code, ProblemCode::Overloaded);
-        let held = content(BODY_FREE_BYTES + CAPACITY).await.unwrap();
-        assert_eq!(held.bytes.len(), BODY_FREE_BYTES + CAPACITY);
-        assert!(body(&limits, 1, BODY_FREE_BYTES + 1).is_none());
+        let held = content(BODY_UNMETERED_BYTES + CAPACITY).await.unwrap();
+        assert_eq!(held.bytes.len(), BODY_UNMETERED_BYTES + CAPACITY);
+        assert!(body(&limits, 1, BODY_UNMETERED_BYTES + 1).is_none());
     }
 
     #[test]
     fn a_tenant_that_has_its_share_leaves_room_for_its_small_bodies_and_for_other_tenants() {
         let limits = limits();
-        let _held = body(&limits, 1, BODY_FREE_BYTES + CAPACITY).unwrap();
-        assert!(body(&limits, 1, BODY_FREE_BYTES + 1).is_none());
-        assert!(body(&limits, 1, BODY_FREE_BYTES).is_some());
-        assert!(body(&limits, 2, BODY_FREE_BYTES + CAPACITY / 2).is_some());
+        let _held = body(&limits, 1, BODY_UNMETERED_BYTES + CAPACITY).unwrap();
+        assert!(body(&limits, 1, BODY_UNMETERED_BYTES + 1).is_none());
+        assert!(body(&limits, 1, BODY_UNMETERED_BYTES).is_some());
+        assert!(body(&limits, 2, BODY_UNMETERED_BYTES + CAPACITY / 2).is_some());
     }
 }

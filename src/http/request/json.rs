@@ -13,7 +13,7 @@ use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::fmt;
 use zeroize::Zeroizing;
-use zkpnet_api::json::{Incomplete, Json, shown_key};
+use zkpnet_api::json::{Json, OtherNumber, shown_key};
 use zkpnet_text::{Text, TextError};
 
 /// The most values in one body. This is ten times the most leaves of a tree, so that a tree that is
@@ -54,7 +54,7 @@ pub(crate) fn parse_verbatim(
     key: &'static str,
     depth: usize,
 ) -> Result<Json, JsonError> {
-    parse_with(bytes, Some(Kept { keys: &[key], depth, text_depth: depth + 1 }))
+    parse_with(bytes, Some(VerbatimKeys { keys: &[key], depth, text_depth: depth + 1 }))
 }
 
 /// Like [`parse_verbatim`], for each element of the arrays or objects under these keys. This is for
@@ -64,12 +64,12 @@ pub(crate) fn parse_with_signals(
     keys: &[&str],
     depth: usize,
 ) -> Result<Json, JsonError> {
-    parse_with(bytes, Some(Kept { keys, depth, text_depth: depth + 2 }))
+    parse_with(bytes, Some(VerbatimKeys { keys, depth, text_depth: depth + 2 }))
 }
 
 /// The values that stay text.
 #[derive(Clone, Copy)]
-struct Kept<'c> {
+struct VerbatimKeys<'c> {
     keys: &'c [&'c str],
     /// The depth of the objects with these keys.
     depth: usize,
@@ -77,11 +77,11 @@ struct Kept<'c> {
     text_depth: usize,
 }
 
-fn parse_with(bytes: &[u8], kept: Option<Kept<'_>>) -> Result<Json, JsonError> {
+fn parse_with(bytes: &[u8], kept: Option<VerbatimKeys<'_>>) -> Result<Json, JsonError> {
     let text = text_of(bytes)?;
     let left = Cell::new(VALUES_MAX);
     let mut reader = serde_json::Deserializer::from_str(&text);
-    let reading = Reading { left: &left, depth: 0, kept, text_depth: None };
+    let reading = JsonSeed { left: &left, depth: 0, kept, text_depth: None };
     let json = reading.deserialize(&mut reader).map_err(|error| malformed(&error))?;
     reader.end().map_err(|error| malformed(&error))?;
     Ok(json)
@@ -100,15 +100,15 @@ fn malformed(error: &serde_json::Error) -> JsonError {
 }
 
 #[derive(Clone, Copy)]
-struct Reading<'c> {
+struct JsonSeed<'c> {
     left: &'c Cell<u32>,
     depth: usize,
-    kept: Option<Kept<'c>>,
+    kept: Option<VerbatimKeys<'c>>,
     /// Set below one of the kept keys.
     text_depth: Option<usize>,
 }
 
-impl<'de> DeserializeSeed<'de> for Reading<'_> {
+impl<'de> DeserializeSeed<'de> for JsonSeed<'_> {
     type Value = Json;
 
     fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Json, D::Error> {
@@ -123,7 +123,7 @@ impl<'de> DeserializeSeed<'de> for Reading<'_> {
     }
 }
 
-impl Reading<'_> {
+impl JsonSeed<'_> {
     const fn inner(self) -> Self {
         Self { depth: self.depth + 1, ..self }
     }
@@ -141,7 +141,7 @@ impl Reading<'_> {
     }
 }
 
-impl<'de> Visitor<'de> for Reading<'_> {
+impl<'de> Visitor<'de> for JsonSeed<'_> {
     type Value = Json;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -157,20 +157,20 @@ impl<'de> Visitor<'de> for Reading<'_> {
     }
 
     fn visit_u64<E>(self, number: u64) -> Result<Json, E> {
-        Ok(Json::Whole(number))
+        Ok(Json::U64(number))
     }
 
     fn visit_i64<E>(self, number: i64) -> Result<Json, E> {
-        Ok(u64::try_from(number).map_or(Json::Incomplete(Incomplete::Negative), Json::Whole))
+        Ok(u64::try_from(number).map_or(Json::OtherNumber(OtherNumber::Negative), Json::U64))
     }
 
     fn visit_f64<E>(self, number: f64) -> Result<Json, E> {
-        Ok(Json::Incomplete(if number.fract() != 0.0 {
-            Incomplete::Fraction
+        Ok(Json::OtherNumber(if number.fract() != 0.0 {
+            OtherNumber::Fraction
         } else if number < 0.0 {
-            Incomplete::Negative
+            OtherNumber::Negative
         } else {
-            Incomplete::Inexact
+            OtherNumber::Inexact
         }))
     }
 

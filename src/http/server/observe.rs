@@ -24,7 +24,7 @@ use crate::request::{
     RequestId, Slots, content_length, context_of, note_response, streamed_bytes, take_slots,
 };
 use crate::state::{AppState, Limits};
-use crate::timing::{Sight, task_in_path};
+use crate::timing::{TimingVisibility, task_in_path};
 use crate::{cors, dashboard, event_source, rate_limit};
 use actix_web::body::{BoxBody, MessageBody};
 use actix_web::dev::{ServiceRequest, ServiceResponse};
@@ -123,7 +123,7 @@ async fn until_tick(caller: Option<Caller>, request: &ServiceRequest, route: &st
         && let Some(state) = request.app_data::<web::Data<AppState>>()
     {
         let task = task_in_path(route, request.match_info().as_str());
-        Sight::new(request.request(), state, caller).until_tick(state, task).await;
+        TimingVisibility::new(request.request(), state, caller).until_tick(state, task).await;
     }
 }
 

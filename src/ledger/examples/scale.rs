@@ -247,8 +247,8 @@ fn etas(ledger: &Ledger) -> f64 {
     let waiting = tasks.filter(|task| task.status() == TaskStatus::Pending);
     let next = waiting.min_by_key(|task| task.sequence).unwrap();
     let slots = u64::from(SLOTS) * ledger.workers().count() as u64;
-    assert!(ledger.outlook(next, ledger.now(), None, slots, &[]).starts_in_ms.is_some());
-    repeated(|| ledger.outlook(next, ledger.now(), None, slots, &[]))
+    assert!(ledger.forecast(next, ledger.now(), None, slots, &[]).starts_in_ms.is_some());
+    repeated(|| ledger.forecast(next, ledger.now(), None, slots, &[]))
 }
 
 /// The life of tasks while as many are submitted as are completed.

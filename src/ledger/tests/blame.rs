@@ -39,30 +39,30 @@ impl World {
         worker: WorkerId,
         evidence: Evidence,
         fleet: &[FleetMember],
-    ) -> Ruling {
+    ) -> FailureAction {
         self.done(self.grant_command(task, worker.clone(), 1));
-        let ruling = self.ledger.ruling(self.task(task), &worker, evidence, fleet);
+        let failure_action = self.ledger.failure_action(self.task(task), &worker, evidence, fleet);
         let attempt = self.task(task).latest_attempt;
         let at = self.now;
         let cause = FailureCause::new(evidence.kind, "because");
-        self.done(match ruling {
-            Ruling::FailAttempt => Command::FailAttempt { task, attempt, worker, cause, at },
-            Ruling::FailTask => Command::FailTask { task, attempt, worker, cause, at },
-            Ruling::ReturnLease => Command::ReturnLease { task, attempt, worker, at },
+        self.done(match failure_action {
+            FailureAction::FailAttempt => Command::FailAttempt { task, attempt, worker, cause, at },
+            FailureAction::FailTask => Command::FailTask { task, attempt, worker, cause, at },
+            FailureAction::ReturnLease => Command::ReturnLease { task, attempt, worker, at },
         });
-        ruling
+        failure_action
     }
 }
 
 #[test]
 fn a_coordinators_check_speaks_for_the_witness_and_not_for_the_key() {
     let owners = |kind: FailureKind| [false, true].map(|is_checked| kind.owner(is_checked));
-    assert_eq!(owners(WitnessUnsatisfied), [Owner::Input, Owner::Worker]);
-    assert_eq!(owners(GeneratorFailed), [Owner::Circuit, Owner::Worker]);
-    assert_eq!(owners(CircuitUnusable), [Owner::Circuit; 2]);
-    assert_eq!(owners(WitnessOrKeyWrong), [Owner::Input; 2]);
-    assert_eq!(owners(FileUnavailable), [Owner::Cluster; 2]);
-    assert_eq!(owners(ProverError), [Owner::Worker; 2]);
+    assert_eq!(owners(WitnessUnsatisfied), [FaultSource::Input, FaultSource::Worker]);
+    assert_eq!(owners(GeneratorFailed), [FaultSource::Circuit, FaultSource::Worker]);
+    assert_eq!(owners(CircuitUnusable), [FaultSource::Circuit; 2]);
+    assert_eq!(owners(WitnessOrKeyWrong), [FaultSource::Input; 2]);
+    assert_eq!(owners(FileUnavailable), [FaultSource::Cluster; 2]);
+    assert_eq!(owners(ProverError), [FaultSource::Worker; 2]);
 }
 
 #[test]
@@ -92,19 +92,19 @@ fn a_lone_verdict_needs_a_self_test_and_must_not_contradict_a_coordinator() {
     let checked = |kind| Evidence { is_witness_checked: true, ..credible(kind) };
     let tested = |self_test| Evidence { self_test, ..credible(WitnessUnsatisfied) };
     for (evidence, expected) in [
-        (credible(WitnessUnsatisfied), Ruling::FailTask),
-        (credible(GeneratorFailed), Ruling::FailTask),
-        (checked(CircuitUnusable), Ruling::FailTask),
-        (checked(WitnessUnsatisfied), Ruling::FailAttempt),
-        (checked(GeneratorFailed), Ruling::FailAttempt),
-        (tested(SelfTest::Missing), Ruling::FailAttempt),
-        (tested(SelfTest::Failed), Ruling::ReturnLease),
+        (credible(WitnessUnsatisfied), FailureAction::FailTask),
+        (credible(GeneratorFailed), FailureAction::FailTask),
+        (checked(CircuitUnusable), FailureAction::FailTask),
+        (checked(WitnessUnsatisfied), FailureAction::FailAttempt),
+        (checked(GeneratorFailed), FailureAction::FailAttempt),
+        (tested(SelfTest::Missing), FailureAction::FailAttempt),
+        (tested(SelfTest::Failed), FailureAction::ReturnLease),
     ] {
         let mut world = World::with_worker(1);
         let task = world.submit_with(|new| new.options.max_attempts = Some(1));
         assert_eq!(world.judge(task, worker(), evidence, &world.fleet()), expected, "{evidence:?}");
-        assert_eq!(failed_with(&world, task, evidence.kind), expected == Ruling::FailTask);
-        assert_eq!(world.task(task).is_open(), expected != Ruling::FailTask);
+        assert_eq!(failed_with(&world, task, evidence.kind), expected == FailureAction::FailTask);
+        assert_eq!(world.task(task).is_open(), expected != FailureAction::FailTask);
     }
 }
 
@@ -114,13 +114,13 @@ fn a_worker_is_alone_if_the_other_is_paused_or_leaves_or_cannot_take_the_circuit
     let (mut world, task) = World::with_two_workers();
     let mut unpaused = world.fleet();
     unpaused.retain(|member| member.worker == worker());
-    assert_eq!(world.judge(task, worker(), evidence, &unpaused), Ruling::FailTask);
+    assert_eq!(world.judge(task, worker(), evidence, &unpaused), FailureAction::FailTask);
 
     let (mut world, task) = World::with_two_workers();
     let fleet = world.fleet();
-    assert_eq!(world.judge(task, worker(), evidence, &fleet), Ruling::FailAttempt);
+    assert_eq!(world.judge(task, worker(), evidence, &fleet), FailureAction::FailAttempt);
     world.done(Command::DrainWorker { worker: other(), incarnation: Incarnation(1) });
-    assert_eq!(world.judge(task, worker(), evidence, &fleet), Ruling::FailTask);
+    assert_eq!(world.judge(task, worker(), evidence, &fleet), FailureAction::FailTask);
 
     let mut world = World::with_worker(1);
     let mut unsuited = world.registration(other(), 1, 12, 1);
@@ -129,7 +129,7 @@ fn a_worker_is_alone_if_the_other_is_paused_or_leaves_or_cannot_take_the_circuit
     }
     world.done(unsuited);
     let task = world.submit();
-    assert_eq!(world.judge(task, worker(), evidence, &world.fleet()), Ruling::FailTask);
+    assert_eq!(world.judge(task, worker(), evidence, &world.fleet()), FailureAction::FailTask);
 }
 
 /// After an election, the second worker may be slower to register than the first.
@@ -140,19 +140,19 @@ fn a_repeated_verdict_costs_no_attempt_while_another_worker_is_expected() {
     let evidence = credible(WitnessUnsatisfied);
     world.judge(task, worker(), evidence, &fleet);
     for _ in 0..10 {
-        assert_eq!(world.judge(task, worker(), evidence, &fleet), Ruling::ReturnLease);
+        assert_eq!(world.judge(task, worker(), evidence, &fleet), FailureAction::ReturnLease);
         world.now(60_000);
     }
     world.done(world.grant_command(task, other(), 1));
     let attempt = world.task(task).latest_attempt;
     let result = world.proof(1);
     world.done(Command::CompleteTask { task, attempt, worker: other(), result, at: world.now });
-    let excuses = |is_checked| -> Vec<_> {
-        let excuses = world.task(task).excuses(is_checked);
-        excuses.map(|(record, kind)| (record.worker.clone(), kind)).collect()
+    let failures_blamed_elsewhere = |is_checked| -> Vec<_> {
+        let failures_blamed_elsewhere = world.task(task).failures_blamed_elsewhere(is_checked);
+        failures_blamed_elsewhere.map(|(record, kind)| (record.worker.clone(), kind)).collect()
     };
-    assert_eq!(excuses(false), [(worker(), WitnessUnsatisfied)]);
-    assert_eq!(excuses(true), [], "this was the worker's fault from the start");
+    assert_eq!(failures_blamed_elsewhere(false), [(worker(), WitnessUnsatisfied)]);
+    assert_eq!(failures_blamed_elsewhere(true), [], "this was the worker's fault from the start");
 }
 
 #[test]
@@ -160,7 +160,7 @@ fn a_verdict_does_not_wait_for_a_worker_that_keeps_returning_the_task() {
     let (mut world, task) = World::with_two_workers();
     let fleet = world.fleet();
     let evidence = credible(CircuitUnusable);
-    for expected in [Ruling::FailAttempt, Ruling::ReturnLease] {
+    for expected in [FailureAction::FailAttempt, FailureAction::ReturnLease] {
         assert_eq!(world.judge(task, worker(), evidence, &fleet), expected);
         world.now(60_000);
         world.done(world.grant_command(task, other(), 1));
@@ -168,7 +168,7 @@ fn a_verdict_does_not_wait_for_a_worker_that_keeps_returning_the_task() {
         world.done(Command::ReturnLease { task, attempt, worker: other(), at: world.now });
         world.now(60_000);
     }
-    assert_eq!(world.judge(task, worker(), evidence, &fleet), Ruling::FailTask);
+    assert_eq!(world.judge(task, worker(), evidence, &fleet), FailureAction::FailTask);
 }
 
 #[test]

@@ -146,7 +146,7 @@ fn a_task_that_cannot_meet_its_deadline_does_not_start_until_the_estimate_is_old
     let other = world.submit();
     assert_eq!(placed(&world, 1), [other]);
     assert_eq!(
-        world.ledger.outlook(world.task(hopeless), world.now, None, 1, &[]).starts_in_ms,
+        world.ledger.forecast(world.task(hopeless), world.now, None, 1, &[]).starts_in_ms,
         None
     );
     assert!(world.restored().unwrap().is_too_short(&circuit().id, 2_000, world.now));

@@ -2,13 +2,13 @@
 
 use super::*;
 
-fn outlook(world: &World, task: TaskId, slots: u64) -> Outlook {
-    world.ledger.outlook(world.task(task), world.now, None, slots, &[])
+fn forecast(world: &World, task: TaskId, slots: u64) -> Forecast {
+    world.ledger.forecast(world.task(task), world.now, None, slots, &[])
 }
 
 /// The tasks ahead, and the milliseconds until the start and the end.
 fn estimate(world: &World, task: TaskId) -> (Option<u64>, Option<u64>, Option<u64>) {
-    let Outlook { tasks_ahead, starts_in_ms, ends_in_ms, .. } = outlook(world, task, 1);
+    let Forecast { tasks_ahead, starts_in_ms, ends_in_ms, .. } = forecast(world, task, 1);
     (tasks_ahead, starts_in_ms, ends_in_ms)
 }
 
@@ -45,7 +45,7 @@ fn the_wait_is_what_is_left_of_the_tasks_before_it() {
     assert_eq!(estimate(&world, held), (None, Some(24), Some(58)));
     assert_eq!(estimate(&world, next), (Some(0), Some(58), Some(92)));
     assert_eq!(estimate(&world, last), (Some(1), Some(92), Some(126)));
-    let faster = outlook(&world, last, 2);
+    let faster = forecast(&world, last, 2);
     assert_eq!(faster.starts_in_ms, Some(46), "two are proved at once");
     world.now(100);
     assert_eq!(estimate(&world, running).2, None, "it takes longer than usual");
@@ -58,7 +58,7 @@ fn tasks_of_other_tenants_count_as_workers_get_them() {
     let busy: Vec<TaskId> = (0..5).map(|_| of(&mut world, 1)).collect();
     let first = of(&mut world, 2);
     let second = of(&mut world, 2);
-    let ahead = |world: &World, task| outlook(world, task, 1).tasks_ahead.unwrap();
+    let ahead = |world: &World, task| forecast(world, task, 1).tasks_ahead.unwrap();
     assert_eq!(ahead(&world, first), 1, "each tenant gets one in turn");
     assert_eq!(ahead(&world, second), 3);
     assert_eq!(ahead(&world, busy[4]), 6);
@@ -78,7 +78,7 @@ fn a_task_that_waits_for_its_tenants_quota_says_so() {
     let running = world.submit();
     let waiting = world.submit();
     world.grant(running);
-    let found = outlook(&world, waiting, 2);
+    let found = forecast(&world, waiting, 2);
     assert_eq!(found.waiting_for, Some(WaitingFor::Quota { running_max: 1 }));
     assert_eq!((found.tasks_ahead, found.starts_in_ms), (Some(0), None));
     let lift = Command::SetQuota { tenant: TenantId::DEFAULT, quota: Quota::default() };

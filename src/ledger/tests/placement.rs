@@ -247,8 +247,8 @@ fn a_circuit_that_is_paused_on_a_worker_holds_up_no_other_and_gets_one_trial_at_
     assert_eq!(world.ledger.vacancy(&paused, TenantId::DEFAULT, &circuit().id), None);
     let stopped = world.ledger.stopped_circuits(&paused);
     assert_eq!(stopped, [circuit().id]);
-    let outlook = world.ledger.outlook(world.task(healthy), world.now, None, 9, &stopped);
-    assert_eq!(outlook.tasks_ahead, Some(0));
+    let forecast = world.ledger.forecast(world.task(healthy), world.now, None, 9, &stopped);
+    assert_eq!(forecast.tasks_ahead, Some(0));
 
     assert_eq!(world.ledger.stopped_circuits(&on_trial), []);
     assert_eq!(tasks(&world.ledger.place(&on_trial, world.now, 9)), [untried, healthy]);

@@ -63,9 +63,9 @@ fn a_task_goes_only_to_a_worker_with_its_program_and_delays_no_other_task() {
         let grant = world.grant_command(task, worker.clone(), 1);
         assert_eq!(world.apply(grant).reply, Err(Rejection::WorkerUnsuited(worker)));
     }
-    let outlook = |task| world.ledger.outlook(world.task(task), world.now, None, 3, &[]);
-    assert_eq!(outlook(task).waiting_for, Some(WaitingFor::WorkerWithProgram(id())));
-    assert_eq!(outlook(with_witness).tasks_ahead, Some(0));
+    let forecast = |task| world.ledger.forecast(world.task(task), world.now, None, 3, &[]);
+    assert_eq!(forecast(task).waiting_for, Some(WaitingFor::WorkerWithProgram(id())));
+    assert_eq!(forecast(with_witness).tasks_ahead, Some(0));
     assert_eq!(world.restored().unwrap(), world.ledger);
 
     let equipped = register(&mut world, "d-equipped", Some(("default", file(1))));

@@ -198,11 +198,12 @@ fn a_verdict_waits_only_for_workers_that_may_confirm_it() {
     world.done(world.grant_command(task, own(), 1));
     let kind = FailureKind::WitnessUnsatisfied;
     let evidence = Evidence { kind, is_witness_checked: false, self_test: SelfTest::Passed };
-    let ruling =
-        |world: &World| world.ledger.ruling(world.task(task), &own(), evidence, &world.fleet());
-    assert_eq!(ruling(&world), Ruling::FailAttempt);
+    let failure_action = |world: &World| {
+        world.ledger.failure_action(world.task(task), &own(), evidence, &world.fleet())
+    };
+    assert_eq!(failure_action(&world), FailureAction::FailAttempt);
     world.dedicate(SHOP, true);
-    assert_eq!(ruling(&world), Ruling::FailTask);
+    assert_eq!(failure_action(&world), FailureAction::FailTask);
     world.dedicate(SHOP, false);
     let cause = FailureCause::new(kind, "because");
     world.done(Command::FailAttempt {
@@ -271,7 +272,7 @@ fn health_and_estimates_count_only_the_workers_that_a_task_may_get() {
     assert_eq!([task, other].map(is_off), [true, false]);
     world.restrict(&["shop"], &[]);
     let starts =
-        |task| world.ledger.outlook(world.task(task), world.now, None, 2, &[]).starts_in_ms;
+        |task| world.ledger.forecast(world.task(task), world.now, None, 2, &[]).starts_in_ms;
     assert_eq!([task, next, other].map(starts), [Some(0), Some(34), Some(0)]);
     let is_late = |tenant| {
         let arrival = Arrival { tenant, circuit: &circuit().id, allowed_ms: 150, on_their_way: 0 };

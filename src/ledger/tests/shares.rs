@@ -138,8 +138,8 @@ fn the_leases_that_wait_in_a_worker_make_way_for_a_quiet_tenant() {
     assert_eq!(plan(&world, 1), (vec![], vec![]));
     let quiet = world.submit_as(QUIET);
     assert_eq!(plan(&world, 1), (vec![], vec![second, third]));
-    let outlook = world.ledger.outlook(world.task(quiet), world.now, None, 1, &[]);
-    assert_eq!((outlook.tasks_ahead, outlook.starts_in_ms), (Some(0), Some(34)));
+    let forecast = world.ledger.forecast(world.task(quiet), world.now, None, 1, &[]);
+    assert_eq!((forecast.tasks_ahead, forecast.starts_in_ms), (Some(0), Some(34)));
     recall(&mut world, second);
     recall(&mut world, third);
     assert_eq!(plan(&world, 1), (vec![], vec![]), "the slot is reserved");

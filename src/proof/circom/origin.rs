@@ -26,7 +26,9 @@ pub(super) fn from_ceremony(
 ) -> Result<(KeyOrigin, Option<String>), SetupError> {
     match check.setup(ptau).and_then(|_| check_beacon_work(ptau)) {
         Ok(()) => Ok((KeyOrigin::Ceremony, None)),
-        Err(error) if error.is_unproven() => Ok((KeyOrigin::Imported, Some(error.to_string()))),
+        Err(error) if error.is_soundness_unverified() => {
+            Ok((KeyOrigin::Imported, Some(error.to_string())))
+        }
         Err(error) => Err(error),
     }
 }
@@ -76,7 +78,7 @@ pub(super) fn setup_error(error: SetupError) -> LoadError {
         | SetupError::PowersPoint { .. }
         | SetupError::Powers { .. }
         | SetupError::PowersContribution { .. }
-        | SetupError::ForeignRecord
+        | SetupError::TranscriptMismatch
         | SetupError::Curve(_)
         | SetupError::TooFewPowers { .. }
         | SetupError::NotPrepared => {

@@ -88,9 +88,9 @@ impl<'a> Rewrite<'a> {
         complete: impl FnOnce(&ReadTransaction, &WriteTransaction) -> Result<(), RewriteError>,
     ) -> Result<(), RewriteError> {
         let original = self.original;
-        let mut position = original.database.write();
+        let mut slot = original.database.write();
         let (Some(Opened::ForWriting(old)), Some(open_file)) =
-            (position.as_deref(), &original.open_file)
+            (slot.as_deref(), &original.open_file)
         else {
             return Err(RewriteError::Interrupted);
         };
@@ -113,8 +113,8 @@ impl<'a> Rewrite<'a> {
         // So the database stays closed, and the next write stops the node.
         let synced = original.path.parent().map_or(Ok(()), sync_directory);
         let new = synced.is_ok().then(|| Arc::new(Opened::ForWriting(self.database)));
-        let old = std::mem::replace(&mut *position, new);
-        drop(position);
+        let old = std::mem::replace(&mut *slot, new);
+        drop(slot);
         // Closing a large file takes long.
         drop((old, old_file));
         Ok(synced?)

@@ -53,7 +53,7 @@ pub(super) struct Responder {
     is_sent: bool,
     queued_at: Instant,
     /// The room that the command takes in the queue.
-    _capacity: OwnedSemaphorePermit,
+    _permit: OwnedSemaphorePermit,
 }
 
 impl Proposal {
@@ -65,13 +65,8 @@ impl Proposal {
 }
 
 impl Responder {
-    pub(super) fn new(capacity: OwnedSemaphorePermit, deliver: Deliver) -> Self {
-        Self {
-            deliver: Some(deliver),
-            is_sent: false,
-            queued_at: Instant::now(),
-            _capacity: capacity,
-        }
+    pub(super) fn new(permit: OwnedSemaphorePermit, deliver: Deliver) -> Self {
+        Self { deliver: Some(deliver), is_sent: false, queued_at: Instant::now(), _permit: permit }
     }
 
     pub(super) fn give(mut self, result: ProposalResult) {

@@ -341,7 +341,7 @@ fn the_outlook_has_the_order_of_the_scheduler() {
         let placements = sim.ledger.place(&sim.fleet, sim.now, usize::MAX);
         prop_assert_eq!(placements.len() as u64, sim.ledger.count(TaskStatus::Pending));
         // The forecast must also hold if each lease is granted before the next one is chosen.
-        let ahead = |task| sim.ledger.outlook(sim.task(task), sim.now, None, 1, &[]).tasks_ahead;
+        let ahead = |task| sim.ledger.forecast(sim.task(task), sim.now, None, 1, &[]).tasks_ahead;
         let forecast: BTreeMap<Option<u64>, TaskId> =
             placements.iter().map(|placement| (ahead(placement.task), placement.task)).collect();
         for (number, placement) in (0..).zip(placements) {

@@ -9,12 +9,12 @@
 use ark_bn254::{Fq, Fq2};
 use ark_ff::{AdditiveGroup, BigInt, Field, Fp, MontBackend, MontConfig};
 
-use super::{BaseField, Components, Prime254, difference, mask, narrow, select, sum, wide};
+use super::{BaseField, Components, SimdPrimeField, difference, mask, narrow, select, sum, wide};
 
 /// A prime field whose elements have four words.
 type Prime<T> = Fp<MontBackend<T, 4>, 4>;
 
-impl<T: MontConfig<4>> Prime254 for Prime<T> {
+impl<T: MontConfig<4>> SimdPrimeField for Prime<T> {
     const MODULUS: [u64; 4] = T::MODULUS.0;
 
     #[inline]
@@ -171,13 +171,13 @@ impl Components<2> for Fq2 {
 #[cfg(test)]
 mod tests {
     use crate::field::BaseField;
-    use crate::field::Prime254;
+    use crate::field::SimdPrimeField;
     use crate::random::Sample;
     use ark_ff::PrimeField;
     use rand_chacha::ChaCha20Rng;
     use rand_core::SeedableRng;
 
-    fn inverses_are_those_of_arkworks<F: PrimeField + Prime254>() {
+    fn inverses_are_those_of_arkworks<F: PrimeField + SimdPrimeField>() {
         let mut rng = ChaCha20Rng::seed_from_u64(1);
         // The steps see the Montgomery form, so that is where the extremes are.
         let smallest = F::from_words([1, 0, 0, 0]);

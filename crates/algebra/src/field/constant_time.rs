@@ -8,7 +8,7 @@ use blst::blst_fp;
 use rand_chacha::ChaCha20Rng;
 use rand_core::Rng;
 
-use super::{BaseField, Integer, Prime254, bls12_381, difference, negated_inverse, sum};
+use super::{BaseField, Integer, SimdPrimeField, bls12_381, difference, negated_inverse, sum};
 
 /// A secret condition, as a word of ones or of zeros.
 #[derive(Clone, Copy)]
@@ -101,7 +101,7 @@ struct Modulus {
 }
 
 impl Modulus {
-    const fn of<F: Prime254>() -> Self {
+    const fn of<F: SimdPrimeField>() -> Self {
         Self { words: F::MODULUS, negated_inverse: negated_inverse(F::MODULUS[0]) }
     }
 
@@ -205,13 +205,13 @@ pub struct Powers {
 
 impl Powers {
     /// The same scalar for every number.
-    pub fn constant<F: Prime254>(factor: &F) -> Self {
+    pub fn constant<F: SimdPrimeField>(factor: &F) -> Self {
         let one = F::ONE.words();
         Self { modulus: Modulus::of::<F>(), one, factor: factor.words(), ratio: one }
     }
 
     #[cfg(test)]
-    pub(crate) fn new<F: Prime254>(factor: &F, ratio: &F) -> Self {
+    pub(crate) fn new<F: SimdPrimeField>(factor: &F, ratio: &F) -> Self {
         Self::constant(factor).with_ratio(&Self::constant(ratio))
     }
 
@@ -257,7 +257,7 @@ mod tests {
     use super::*;
     use crate::tests::cases;
 
-    fn assert_powers_are_those_of_arkworks<F: PrimeField + Prime254>() {
+    fn assert_powers_are_those_of_arkworks<F: PrimeField + SimdPrimeField>() {
         let integer = |scalar: F| std::array::from_fn(|i| scalar.into_bigint().as_ref()[i]);
         for [factor, ratio] in cases::elements::<F>(&mut cases::rng(1), 400).as_chunks().0 {
             let mut powers = Powers::new(factor, ratio).skip(77);

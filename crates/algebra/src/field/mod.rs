@@ -67,7 +67,7 @@ pub trait Components<const K: usize>: BaseField {
 }
 
 /// A prime field of 254 or 255 bits, of which vector instructions compute eight elements at a time.
-pub trait Prime254: BaseField<Prime = Self> {
+pub trait SimdPrimeField: BaseField<Prime = Self> {
     const MODULUS: [u64; 4];
     /// The Montgomery form.
     fn words(&self) -> [u64; 4];

@@ -8,7 +8,7 @@ use std::ops::{Add, Mul};
 
 use ark_bn254::Fq2;
 
-use super::{BaseField, Prime254, difference, negated_inverse};
+use super::{BaseField, SimdPrimeField, difference, negated_inverse};
 
 /// Whether the fields use these products. Tests run them on every target.
 pub(crate) const IS_USED: bool = cfg!(target_arch = "wasm32");
@@ -78,7 +78,7 @@ impl<W: Word> Columns<W> {
     /// Adds the multiple of p that cancels the lowest 256 bits. Returns the limbs from the one that
     /// has the last [`TOP_BITS`] of them. The topmost limb keeps its carry.
     #[inline(always)]
-    pub(crate) fn reduced<F: Prime254>(mut self) -> [W; LIMBS] {
+    pub(crate) fn reduced<F: SimdPrimeField>(mut self) -> [W; LIMBS] {
         let p = limbs(&F::MODULUS).map(W::from);
         let cancelling = const { negated_inverse(F::MODULUS[0]) % (1 << LIMB_BITS) };
         each_limb!(|i| {
@@ -107,7 +107,7 @@ fn limbs(&[a, b, c, d]: &[u64; 4]) -> [u64; LIMBS] {
 
 /// The columns divided by R. They must be below R p.
 #[inline(always)]
-fn element<F: Prime254>(columns: Columns<u64>) -> F {
+fn element<F: SimdPrimeField>(columns: Columns<u64>) -> F {
     let [a, b, c, d, e, f, g, h, i] = columns.reduced::<F>();
     let words = [
         a >> 24 | b << 5 | c << 34 | d << 63,
@@ -124,18 +124,18 @@ fn element<F: Prime254>(columns: Columns<u64>) -> F {
 }
 
 #[inline(never)]
-pub(crate) fn product<F: Prime254>(a: &F, b: &F) -> F {
+pub(crate) fn product<F: SimdPrimeField>(a: &F, b: &F) -> F {
     element(Columns::zero().plus_product(&limbs(&a.words()), &limbs(&b.words())))
 }
 
 #[inline(never)]
-pub(crate) fn square<F: Prime254>(a: &F) -> F {
+pub(crate) fn square<F: SimdPrimeField>(a: &F) -> F {
     element(Columns::zero().plus_square(&limbs(&a.words())))
 }
 
 /// `a · b + c · d` with one reduction.
 #[inline(never)]
-pub(crate) fn sum_of_products<F: Prime254>(a: &F, b: &F, c: &F, d: &F) -> F {
+pub(crate) fn sum_of_products<F: SimdPrimeField>(a: &F, b: &F, c: &F, d: &F) -> F {
     let first = Columns::zero().plus_product(&limbs(&a.words()), &limbs(&b.words()));
     element(first.plus_product(&limbs(&c.words()), &limbs(&d.words())))
 }

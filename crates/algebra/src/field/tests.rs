@@ -1,6 +1,6 @@
 //! Compares the operations on single elements with arkworks, in all fields of both curves.
 
-use super::{BaseField, Prime254, narrow};
+use super::{BaseField, SimdPrimeField, narrow};
 use crate::tests::cases::{self, Reference};
 
 fn assert_is_arkworks<F: Reference>() {
@@ -40,7 +40,7 @@ fn all_fields_compute_what_arkworks_does() {
     assert_is_arkworks::<ark_bls12_381::Fr>();
 }
 
-fn assert_narrow_is_arkworks<F: Reference + Prime254>() {
+fn assert_narrow_is_arkworks<F: Reference + SimdPrimeField>() {
     let mut rng = cases::rng(3);
     for _ in 0..cases::count(100) {
         let elements = cases::elements::<F>(&mut rng, 8);

@@ -6,9 +6,9 @@
 use ark_bn254::{Fq, Fq2, FqConfig};
 use ark_ff::MontConfig;
 
-use super::{Prime254, difference, mask, select, sum};
+use super::{SimdPrimeField, difference, mask, select, sum};
 
-const MODULUS: [u64; 4] = <Fq as Prime254>::MODULUS;
+const MODULUS: [u64; 4] = <Fq as SimdPrimeField>::MODULUS;
 
 /// Karatsuba's three products.
 #[inline(never)]

@@ -28,7 +28,7 @@ use std::ops::{Add, AddAssign, Mul, MulAssign, Sub};
 use self::portable::Portable;
 use self::vector::Vectorised;
 use crate::Instructions;
-use crate::field::{Integer, Prime254, narrow};
+use crate::field::{Integer, SimdPrimeField, narrow};
 use crate::kernels::with_kernel;
 use crate::wiped::Wiped;
 
@@ -56,7 +56,7 @@ pub trait Scalar:
     const ZERO: Self;
     const ONE: Self;
     /// The field as the vector instructions know it. It has the same Montgomery form.
-    type Prime: Prime254 + From<u64>;
+    type Prime: SimdPrimeField + From<u64>;
 
     /// 1/2.
     fn half() -> Self;

@@ -3,7 +3,7 @@
 use blstrs::Scalar;
 
 use crate::Instructions;
-use crate::field::Prime254;
+use crate::field::SimdPrimeField;
 use crate::kernels::with_kernel;
 use crate::simd::packed::Packed;
 use crate::simd::{Lazy, Simd as _, Work};

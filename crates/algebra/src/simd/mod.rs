@@ -23,7 +23,7 @@ pub(crate) mod ifma;
 pub(crate) mod packed;
 pub(crate) mod plain;
 
-use crate::field::{BaseField, Prime254, bls12_381};
+use crate::field::{BaseField, SimdPrimeField, bls12_381};
 use crate::simd::packed::Packed;
 
 /// The limbs of a field of 254 or 255 bits.
@@ -37,7 +37,7 @@ pub(crate) trait Limbed<const L: usize> {
     const WORDS: &[u64];
 }
 
-impl<F: Prime254> Limbed<NARROW> for F {
+impl<F: SimdPrimeField> Limbed<NARROW> for F {
     const WORDS: &[u64] = &F::MODULUS;
 }
 

@@ -14,7 +14,7 @@ use super::ifma;
 use super::packed::Packed;
 use super::{Lazy, Simd, fma};
 use crate::field::bls12_381::MODULUS;
-use crate::field::{BaseField, Prime254};
+use crate::field::{BaseField, SimdPrimeField};
 use crate::tests::cases::{self, Reference};
 
 fn for_cases<F: Reference>(check: impl Fn([F; 8], [F; 8])) {
@@ -94,7 +94,7 @@ fn assert_inverts<F: Reference, S: Simd<Element: Packed<Field = F::Ours>>>(simd:
 
 fn assert_lazy_is_arkworks<F, S>(simd: S)
 where
-    F: Reference<Ours = F> + Prime254,
+    F: Reference<Ours = F> + SimdPrimeField,
     S: Lazy<Element: Packed<Field = F>>,
 {
     assert_is_arkworks::<F, S>(simd, |difference| simd.carried(difference));
@@ -127,7 +127,7 @@ fn assert_packs<F: Reference, E: Packed<Field = F::Ours>>(is_reduced: impl Fn(&E
     });
 }
 
-fn assert_packs_254<F: Reference<Ours = F> + Prime254>() {
+fn assert_packs_254<F: Reference<Ours = F> + SimdPrimeField>() {
     let top = F::MODULUS[3];
     #[cfg(target_arch = "x86_64")]
     assert_packs::<F, ifma::memory::narrow::Element<F>>(|element| element.words()[3] <= top);

@@ -23,8 +23,8 @@ use zkpnet_groth16_core::progress::Watch;
 use zkpnet_groth16_core::{PointChecks, TestKeys};
 
 use super::challenge::{first_challenge, points_to_hash};
-use super::list_sums::ListSums;
 use super::published;
+use super::random_combinations::ListSums;
 use super::transcript::{self, Reached};
 use crate::ptau::{
     Powers, PowersFile, contradicts, for_chunks, on_domain, point, points, weighted,
@@ -50,7 +50,7 @@ pub(crate) fn verify<E: Engine>(
     };
     // That error only advises this verification, which tells what is wrong with the record.
     let later = match secrecy {
-        Err(error @ SetupError::ForeignRecord) => Err(error),
+        Err(error @ SetupError::TranscriptMismatch) => Err(error),
         other => Ok(other?),
     };
     let of_lagrange = usize::from(file.is_prepared()) * ((18 + 2 * WEIGHT_IN_G2) << power);

@@ -37,7 +37,7 @@ pub(crate) fn verify(r1cs: &R1cs, powers: &[u8], key: &[u8]) -> Result<Setup, Se
     // Some damaged powers give no first key.
     let Some(first) = first_key(r1cs, powers) else { return verdict };
     let other = from_first(&first, powers, key, TestKeys::Refuse);
-    let kind = |error: &SetupError| (error.is_forgeable(), error.is_unproven());
+    let kind = |error: &SetupError| (error.is_forgeable(), error.is_soundness_unverified());
     let is_same = verdict.as_ref().map_err(kind) == other.as_ref().map_err(kind);
     assert!(is_same, "{verdict:?} with constraints, and {other:?} with the first key");
     verdict

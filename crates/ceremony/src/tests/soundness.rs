@@ -180,7 +180,7 @@ fn rows_on<E: Engine>() {
         let error = files.check().expect_err(row);
         assert!(error.to_string().contains(expected), "{}, {row}: {error}", E::CURVE);
         let still_proves = matches!(row, "P6" | "P7") || expected == "spare point";
-        assert_eq!(error.is_unproven(), still_proves, "{row}: {error}");
+        assert_eq!(error.is_soundness_unverified(), still_proves, "{row}: {error}");
         assert_eq!(error.is_forgeable(), matches!(row, "P8" | "K12"), "{row}: {error}");
         tested.insert(row);
     }

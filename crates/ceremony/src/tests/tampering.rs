@@ -23,7 +23,7 @@ use super::steps::{
     RANDOM, beacon, by, key_with_contribution, new_key, new_powers, prepared, verified,
     with_contribution,
 };
-use crate::phase1::list_sums::ListSums;
+use crate::phase1::random_combinations::ListSums;
 use crate::ptau::root_of_unity;
 
 #[derive(Clone, Copy, Debug)]

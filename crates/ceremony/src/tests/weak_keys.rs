@@ -249,7 +249,7 @@ fn the_record_of_another_key_vouches_for_nothing() {
         key.truncate(section(&key, CONTRIBUTIONS).start - 12);
         let record = section(&sound, CONTRIBUTIONS);
         key.extend(&sound[record.start - 12..record.end]);
-        assert!(matches!(forgeable(&r1cs(curve), &key), LoadError::ForeignRecord));
+        assert!(matches!(forgeable(&r1cs(curve), &key), LoadError::TranscriptMismatch));
     }
 }
 
@@ -279,7 +279,7 @@ fn powers_of_tau_with_only_beacons_are_refused() {
         let own = section(&powers, 7);
         let other = section(&sound, 7);
         powers.splice(own.start - 12..own.end, sound[other.start - 12..other.end].iter().copied());
-        assert!(matches!(verify(curve, &powers, &key), Err(SetupError::ForeignRecord)));
+        assert!(matches!(verify(curve, &powers, &key), Err(SetupError::TranscriptMismatch)));
     }
 }
 

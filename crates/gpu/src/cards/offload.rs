@@ -84,7 +84,7 @@ impl Offload {
     }
 
     /// False if [`Self::prove`] would certainly decline.
-    pub fn may_use_card(&self) -> bool {
+    pub fn may_use_gpu(&self) -> bool {
         !self.cards.are_absent(self.size.curve)
     }
 

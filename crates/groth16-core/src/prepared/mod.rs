@@ -36,7 +36,7 @@ use crate::lists::read_finite;
 use crate::query::{Query, Wires};
 
 /// Rows that one task computes.
-const TASK_LEN: usize = 1 << 11;
+const PARALLEL_CHUNK_LEN: usize = 1 << 11;
 
 /// The rows that have points in a prepared key.
 pub(crate) struct Prepared {
@@ -90,7 +90,7 @@ impl Prepared {
         Evaluations { a, b, c }: Evaluations<V>,
     ) -> Wiped<Integer> {
         // Each list is allocated when a larger one is gone.
-        let products = self.products.par_iter().with_min_len(TASK_LEN);
+        let products = self.products.par_iter().with_min_len(PARALLEL_CHUNK_LEN);
         let of_products = products.map(|index| match c[*index as usize] {
             value if value.words() == [0; 4] => [0; 4],
             value => value.integer(),
@@ -98,8 +98,11 @@ impl Prepared {
         let of_products = Wiped::large(of_products.collect(), [0; 4]);
         drop(c);
         let values = domain.product_derivative([a, b]);
-        let of_rows =
-            self.rows.par_iter().with_min_len(TASK_LEN).map(|leaf| values[*leaf as usize]);
+        let of_rows = self
+            .rows
+            .par_iter()
+            .with_min_len(PARALLEL_CHUNK_LEN)
+            .map(|leaf| values[*leaf as usize]);
         Wiped::large(of_rows.chain(of_products.par_iter().copied()).collect(), [0; 4])
     }
 }

@@ -17,7 +17,7 @@ use crate::r1cs::row_products::RowProducts;
 use crate::{LoadError, ProveError};
 
 /// Rows that one task computes.
-const TASK_LEN: usize = 512;
+const PARALLEL_CHUNK_LEN: usize = 512;
 
 /// The three matrices. Groth16 appends a row `x · 0 = 0` for the constant 1 and for each public
 /// signal, which makes their polynomials independent. These rows are not stored.
@@ -167,10 +167,10 @@ impl<F: Element> Constraints<F> {
         };
         let lens = [true, true, wants_c].map(|is_wanted| usize::from(is_wanted) * domain.size());
         let mut rows = lens.map(|len| Wiped::large_blanks(V::ZERO, len));
-        let mut chunks = rows.each_mut().map(|values| values.chunks_mut(TASK_LEN));
+        let mut chunks = rows.each_mut().map(|values| values.chunks_mut(PARALLEL_CHUNK_LEN));
         let task =
             |first| (first, chunks.each_mut().map(|chunks| chunks.next().unwrap_or_default()));
-        let tasks: Vec<_> = (0..domain.size()).step_by(TASK_LEN).map(task).collect();
+        let tasks: Vec<_> = (0..domain.size()).step_by(PARALLEL_CHUNK_LEN).map(task).collect();
         let failed = tasks.into_par_iter().filter_map(|(first, [a, b, c])| {
             let failed = (0..a.len()).filter_map(|index| {
                 let row = domain.row_at(first + index);
@@ -256,7 +256,8 @@ pub fn check<V: Scalar<Prime: Element>>(r1cs: &R1cs, witness: &Witness) -> Resul
         let [a, b, c] = r1cs.matrices.each_ref().map(|matrix| products.evaluate(matrix.row(*row)));
         a * b != c
     };
-    let failed = (0..r1cs.constraints()).into_par_iter().with_min_len(TASK_LEN).find_first(fails);
+    let failed =
+        (0..r1cs.constraints()).into_par_iter().with_min_len(PARALLEL_CHUNK_LEN).find_first(fails);
     failed.map_or(Ok(()), |constraint| Err(ProveError::Unsatisfied { constraint }))
 }
 

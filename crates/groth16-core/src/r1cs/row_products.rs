@@ -1,6 +1,6 @@
 //! Multiplies rows of the matrices by a witness, whose values stay integers.
 
-use zkpnet_algebra::field::{BaseField, Prime254};
+use zkpnet_algebra::field::{BaseField, SimdPrimeField};
 use zkpnet_algebra::msm::integer_from_bytes;
 use zkpnet_algebra::ntt::Scalar;
 use zkpnet_circom::Term;

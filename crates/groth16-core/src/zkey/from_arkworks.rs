@@ -22,7 +22,7 @@ use crate::r1cs::terms::Entry;
 use crate::{LoadError, TestKeys};
 
 /// Points that one task decodes. A compressed one takes a square root.
-const TASK_LEN: usize = 1 << 9;
+const PARALLEL_CHUNK_LEN: usize = 1 << 9;
 
 /// Why a key was not converted.
 #[derive(Debug, Error)]
@@ -214,9 +214,9 @@ fn read_points<A: Point>(
                     defect,
                 })
             };
-            (first + task * TASK_LEN..).zip(bytes.chunks(size)).map(decode_one).collect()
+            (first + task * PARALLEL_CHUNK_LEN..).zip(bytes.chunks(size)).map(decode_one).collect()
         };
-        for points in parallel::map(bytes.chunks(TASK_LEN * size).enumerate(), decode) {
+        for points in parallel::map(bytes.chunks(PARALLEL_CHUNK_LEN * size).enumerate(), decode) {
             take(&points?)?;
         }
         first += bytes.len() / size;

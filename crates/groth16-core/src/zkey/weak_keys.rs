@@ -152,7 +152,7 @@ pub fn check_record<E: Engine>(
             Err(LoadError::OnlyBeacons)
         }
         History::Public => Err(LoadError::PublicDelta),
-        History::Foreign => Err(LoadError::ForeignRecord),
+        History::Foreign => Err(LoadError::TranscriptMismatch),
     }
 }
 

@@ -62,7 +62,7 @@ impl Devices {
 }
 
 impl Offload {
-    pub(crate) const fn may_use_card(&self) -> bool {
+    pub(crate) const fn may_use_gpu(&self) -> bool {
         false
     }
 

@@ -18,7 +18,7 @@ pub(super) fn locals(body: &FunctionBody<'_>) -> Option<u32> {
 /// The part of circom's stack that a template or a function has: variables, then temporaries.
 #[derive(Clone, Copy)]
 pub(super) struct Frame {
-    /// The locals with their addresses.
+    /// The locals that hold the base addresses.
     pub(super) variables: u32,
     pub(super) temporaries: u32,
     pub(super) variable_bytes: u32,
@@ -30,7 +30,7 @@ impl Frame {
     pub(super) fn read(operators: &mut OperatorsReader<'_>) -> Option<Self> {
         use Operator::{Call, I32Add, I32Const, LocalGet, LocalSet};
         let mut rest = operators.clone();
-        let (STACK_POINTER, variables) = first_load(&mut rest)? else { return None };
+        let (STACK_POINTER, variables) = read_load_into_local(&mut rest)? else { return None };
         #[rustfmt::skip]
         let [
             Ok(LocalGet { local_index }), Ok(I32Const { value: variable_bytes }), Ok(I32Add),
@@ -47,7 +47,7 @@ impl Frame {
 }
 
 /// Reads the load of a word into a local. Returns its address, and the local.
-pub(super) fn first_load(operators: &mut OperatorsReader<'_>) -> Option<(u32, u32)> {
+pub(super) fn read_load_into_local(operators: &mut OperatorsReader<'_>) -> Option<(u32, u32)> {
     use Operator::{I32Const, I32Load, LocalSet};
     match std::array::from_fn(|_| operators.read()) {
         [Ok(I32Const { value }), Ok(I32Load { .. }), Ok(LocalSet { local_index })] => {

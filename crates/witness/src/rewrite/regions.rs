@@ -1,7 +1,7 @@
 //! Finds the regions of a generator's memory.
 
 use super::parts::Parts;
-use super::patterns::{ELEMENT_BYTES, STACK_POINTER, first_load};
+use super::patterns::{ELEMENT_BYTES, STACK_POINTER, read_load_into_local};
 use super::wires::Wires;
 
 /// The address at which each region begins.
@@ -19,7 +19,7 @@ impl Regions {
         // The last two functions create and run a component. The region's first word points to its
         // free space.
         let [create, _] = parts.bodies.last_chunk()?;
-        let (components, _) = first_load(&mut create.get_operators_reader().ok()?)?;
+        let (components, _) = read_load_into_local(&mut create.get_operators_reader().ok()?)?;
         let signals = Wires::from_parts(parts)?.signals;
         let (constants, table) = parts.constants();
         let stack = parts.word_at(STACK_POINTER)?;

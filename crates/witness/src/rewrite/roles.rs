@@ -3,7 +3,7 @@
 use wasmparser::Operator;
 
 use super::parts::Parts;
-use super::patterns::{Frame, first_load};
+use super::patterns::{Frame, read_load_into_local};
 use super::regions::Regions;
 use super::slots::{COUNT, Slot};
 
@@ -28,7 +28,7 @@ impl Roles {
             // The circuit begins with a function, or with the creation of a component.
             let mut operators = body.get_operators_reader().ok()?;
             if Frame::read(&mut operators).is_some()
-                || first_load(&mut operators.clone())
+                || read_load_into_local(&mut operators.clone())
                     .is_some_and(|load| load.0 == regions.components)
             {
                 break;

@@ -12,7 +12,7 @@ use zkpnet_ledger::{
 /// How long the old key stays valid during a rotation, if the request does not say it.
 const OVERLAP_SECONDS: u64 = 86_400;
 
-pub struct WantedKey {
+pub struct ApiKeySpec {
     pub name: Box<str>,
     pub role: KeyRole,
     pub tenant: Option<String>,
@@ -42,7 +42,7 @@ impl Accounts<'_> {
 
     pub async fn add_key(
         &self,
-        wanted: WantedKey,
+        wanted: ApiKeySpec,
         new: KeyIdentity,
     ) -> Result<(ApiKey, Tenant), RequestError> {
         let tenant = self.tenant_named(wanted.tenant.as_deref()).await?;

@@ -6,7 +6,7 @@ mod rate_limit;
 mod tenants;
 mod webhooks;
 
-pub use api_keys::{KeyIdentity, WantedKey};
+pub use api_keys::{ApiKeySpec, KeyIdentity};
 pub use key_uses::KeyUses;
 pub use rate_limit::{RateLimit, SubmissionCounts};
 pub use webhooks::{AddedWebhook, TenantWebhooks};

@@ -68,13 +68,13 @@ impl Handler<Propose> for RaftNode {
 
     fn handle(&mut self, mut message: Propose, _: &mut Self::Context) {
         let admitted = message.commands.drain(..).filter_map(|(command, deliver)| {
-            let position = command.is_control().then(|| self.admission.commands.enter());
-            let Ok(position) = position.transpose() else {
+            let permit = command.is_control().then(|| self.admission.commands.enter());
+            let Ok(permit) = permit.transpose() else {
                 refuse(deliver);
                 return None;
             };
             let deliver: Deliver = Box::new(move |result| {
-                drop(position);
+                drop(permit);
                 deliver(result);
             });
             Some((command, deliver))
@@ -119,11 +119,11 @@ impl Handler<Ask<Administer>> for RaftNode {
 
     fn handle(&mut self, Ask { message, reply }: Ask<Administer>, _: &mut Self::Context) {
         match self.admission.changes.enter() {
-            Ok(position) => {
+            Ok(permit) => {
                 let raft = self.service.clone();
                 actix_rt::spawn(async move {
                     let changed = message.perform(&raft).await;
-                    drop(position);
+                    drop(permit);
                     reply.send(changed);
                 });
             }

@@ -76,8 +76,8 @@ impl TasksHandle {
             // Tenants take turns, so the longest queue usually ends last.
             let busiest = parts.iter().max_by_key(|part| part.usage.open_tasks);
             let last = busiest.and_then(|part| ledger.last_in_queue(part.tenant.id));
-            let outlook = last.map(|task| {
-                ledger.outlook(
+            let forecast = last.map(|task| {
+                ledger.forecast(
                     task,
                     now,
                     fleet.worker_memory_max,
@@ -95,7 +95,7 @@ impl TasksHandle {
                     running: total(|usage| usage.running),
                     input_bytes: total(|usage| usage.input_bytes),
                 },
-                queue_ends_in_ms: outlook.and_then(|outlook| outlook.ends_in_ms),
+                queue_ends_in_ms: forecast.and_then(|forecast| forecast.ends_in_ms),
                 tenants: if tenant.is_none() { parts } else { Vec::new() },
             }
         })

@@ -106,14 +106,14 @@ impl Drop for Admitted {
 }
 
 /// A task that only its caller can get. Dropping this cancels it.
-pub struct Awaited {
+pub struct CancelOnDrop {
     tasks: TasksHandle,
     circuit: CircuitId,
     cancel: Option<Cancel>,
     since: Instant,
 }
 
-impl Awaited {
+impl CancelOnDrop {
     /// The caller has stayed for its response, so the task is left as it is.
     pub fn release(mut self) {
         let waited = self.since.elapsed();
@@ -124,7 +124,7 @@ impl Awaited {
     }
 }
 
-impl Drop for Awaited {
+impl Drop for CancelOnDrop {
     fn drop(&mut self) {
         let Some(cancel) = self.cancel else { return };
         let tasks = self.tasks.clone();
@@ -195,9 +195,9 @@ impl TasksHandle {
         (tenant, task): (TenantId, TaskId),
         circuit: &CircuitId,
         since: Instant,
-    ) -> Awaited {
+    ) -> CancelOnDrop {
         let cancel = Some(Cancel { tenant, task });
-        Awaited { tasks: self.clone(), circuit: circuit.clone(), cancel, since }
+        CancelOnDrop { tasks: self.clone(), circuit: circuit.clone(), cancel, since }
     }
 }
 

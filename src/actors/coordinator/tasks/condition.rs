@@ -4,8 +4,8 @@
 use super::{HealthView, Members, Stalls, TaskError, TasksHandle};
 use zkpnet_base::finding::Finding;
 use zkpnet_ledger::{
-    CircuitId, Ledger, Outlook, Task, TaskId, TaskStatus, TenantId, UnixMillis, WaitingFor, Worker,
-    WorkerState,
+    CircuitId, Forecast, Ledger, Task, TaskId, TaskStatus, TenantId, UnixMillis, WaitingFor,
+    Worker, WorkerState,
 };
 use zkpnet_raft::{FleetFacts, PausedWorker};
 
@@ -257,9 +257,9 @@ impl Reported {
         &self,
         ledger: &Ledger,
         task: &Task,
-        outlook: &mut Outlook,
+        forecast: &mut Forecast,
     ) -> Option<Obstacle> {
-        if outlook.waiting_for != Some(WaitingFor::FreeWorker) {
+        if forecast.waiting_for != Some(WaitingFor::FreeWorker) {
             return None;
         }
         let needs = ledger.needs_of_task(task);
@@ -272,9 +272,9 @@ impl Reported {
             self.stalls(ledger, task).then_some(Obstacle::PausedWorkers { until })
         };
         // A task that waits beside a free slot may need the memory of a paused worker.
-        let is_doubtful = until.is_some() && outlook.starts_in_ms == Some(0);
+        let is_doubtful = until.is_some() && forecast.starts_in_ms == Some(0);
         if obstacle.is_some() || is_doubtful {
-            (outlook.starts_in_ms, outlook.ends_in_ms) = (None, None);
+            (forecast.starts_in_ms, forecast.ends_in_ms) = (None, None);
         }
         obstacle
     }

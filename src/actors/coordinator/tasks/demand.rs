@@ -8,8 +8,8 @@ use crate::coordinator::raft_node::{Committed, Completeness, RaftNodeHandle};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use zkpnet_ledger::{
-    AttemptEnd, AttemptRecord, Checked, CircuitId, Digest, Event, FailureReason, Ledger, Owner,
-    Task, TaskId, TaskState, UnixMillis, WaitingFor,
+    AttemptEnd, AttemptRecord, Checked, CircuitId, Digest, Event, FailureReason, FaultSource,
+    Ledger, Task, TaskId, TaskState, UnixMillis, WaitingFor,
 };
 
 /// Failures that are further apart than this, and than `cluster.worker_wait`, are unrelated.
@@ -58,7 +58,7 @@ pub(super) enum Outcome {
 pub(super) fn outcome(task: &Task) -> Option<Outcome> {
     let is_checked = task.checked == Some(Checked::Witness);
     let blames_input = |attempt: &AttemptRecord| match &attempt.end {
-        Some((_, AttemptEnd::Failed(cause))) => cause.kind.owner(is_checked) == Owner::Input,
+        Some((_, AttemptEnd::Failed(cause))) => cause.kind.owner(is_checked) == FaultSource::Input,
         _ => false,
     };
     match &task.state {

@@ -47,7 +47,7 @@ use crate::runtime::{
 pub use activity::{Activity, TenantActivity};
 use actix::{Actor, AsyncContext as _, Context, Handler};
 use callers::Callers;
-pub use callers::{Admitted, Awaited};
+pub use callers::{Admitted, CancelOnDrop};
 pub(crate) use checked_request::CheckedRequest;
 pub use condition::{Condition, Obstacle, Pauses, Refusal};
 use demand::{Demand, ended};

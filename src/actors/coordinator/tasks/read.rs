@@ -21,7 +21,7 @@ use tokio::sync::futures::OwnedNotified;
 use tokio::time::{Instant, timeout_at};
 use zkpnet_archive::{ArchivePosition, ArchivedTask};
 use zkpnet_ledger::{
-    ArchiveStatus, BodyKey, Ledger, Outlook, Task, TaskFilter, TaskId, TaskPage, TaskState,
+    ArchiveStatus, BodyKey, Forecast, Ledger, Task, TaskFilter, TaskId, TaskPage, TaskState,
     TaskStatus, Tenant, TenantId, UnixMillis,
 };
 use zkpnet_raft::ReadError;
@@ -37,7 +37,7 @@ type PositionedList = (TaskList, Vec<ListPosition>);
 /// A task with its prospects.
 pub struct Explanation {
     pub task: Task,
-    pub outlook: Outlook,
+    pub forecast: Forecast,
     pub obstacle: Option<Obstacle>,
 }
 
@@ -79,8 +79,8 @@ impl TasksHandle {
     }
 
     /// Returns a task with its prospects.
-    pub async fn explain(&self, request: GetTask) -> Result<(Task, Outlook), TaskError> {
-        self.explanation(request).await.map(|explanation| (explanation.task, explanation.outlook))
+    pub async fn explain(&self, request: GetTask) -> Result<(Task, Forecast), TaskError> {
+        self.explanation(request).await.map(|explanation| (explanation.task, explanation.forecast))
     }
 
     pub async fn explanation(&self, request: GetTask) -> Result<Explanation, TaskError> {
@@ -91,17 +91,17 @@ impl TasksHandle {
             let fleet = &reported.fleet;
             let find = |ledger: &Ledger| {
                 let task = ledger.task_of(tenant, id)?;
-                let mut outlook = ledger.outlook(
+                let mut forecast = ledger.forecast(
                     task,
                     now,
                     fleet.worker_memory_max,
                     fleet.slots,
                     &fleet.stopped_circuits,
                 );
-                let obstacle = reported.correct(ledger, task, &mut outlook);
+                let obstacle = reported.correct(ledger, task, &mut forecast);
                 let mut task = task.clone();
                 hide_unproven_outputs(ledger, &mut task);
-                Some(Explanation { task, outlook, obstacle })
+                Some(Explanation { task, forecast, obstacle })
             };
             // A leader that hangs confirms no read, and the error would say that there is none.
             if reported.leader_hangs()
@@ -116,7 +116,7 @@ impl TasksHandle {
             }
             // Only the archive may have it, so the task has ended.
             let task = self.view(tenant, id, consistency).await?.task;
-            Ok(Explanation { task, outlook: Outlook::default(), obstacle: None })
+            Ok(Explanation { task, forecast: Forecast::default(), obstacle: None })
         })
         .await
     }

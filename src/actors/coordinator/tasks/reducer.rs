@@ -17,7 +17,7 @@ use zkpnet_sealing::DataKey;
 
 /// A submission whose reduction has not begun within this time is refused as overloaded. Its client
 /// would give up before the end.
-const START_LIMIT: Duration = Duration::from_secs(8);
+const QUEUE_TIMEOUT: Duration = Duration::from_secs(8);
 /// The most leaves of a tree that is hashed within some milliseconds.
 const QUICK_LEAVES_MAX: usize = 128;
 /// The most leaves in one batch, unless a single submission has more. This is some milliseconds of
@@ -33,14 +33,14 @@ impl TasksHandle {
         leaves: Vec<Bytes32>,
         leaf_index: Option<u64>,
     ) -> Result<MerkleRoot, TaskError> {
-        let position = self.submission_slot(quota_owner)?;
+        let permit = self.submission_slot(quota_owner)?;
         let leaves = Zeroizing::new(leaves);
         let parts = &self.parts;
         let pool =
             if leaves.len() <= QUICK_LEAVES_MAX { &parts.reducer } else { &parts.tree_builder };
         let pool = pool.acting_for(quota_owner);
-        let work = pool.run_soon(START_LIMIT, move || {
-            let _position = position;
+        let work = pool.run_soon(QUEUE_TIMEOUT, move || {
+            let _permit = permit;
             let tree = MerkleTree::new(&leaves).map_err(|error| merkle_error(&error))?;
             let path = leaf_index.map(|index| tree.path(index)).transpose();
             let path = path.map_err(|error| merkle_error(&error))?;
@@ -53,7 +53,7 @@ impl TasksHandle {
     pub(super) async fn reduce(
         &self,
         tenant: TenantId,
-        trees: Vec<Tree>,
+        trees: Vec<MerkleSubmission>,
     ) -> Result<Reductions, TaskError> {
         // Large trees take seconds, and small ones must not wait behind them.
         let reducer =
@@ -64,13 +64,13 @@ impl TasksHandle {
 }
 
 /// A Merkle statement as the client sent it. Its leaves are wiped on drop.
-pub(super) struct Tree {
+pub(super) struct MerkleSubmission {
     pub(super) task: TaskId,
     pub(super) statement: Statement,
     pub(super) options: TaskOptions,
 }
 
-impl Drop for Tree {
+impl Drop for MerkleSubmission {
     fn drop(&mut self) {
         if let Statement::MerkleLeaves { leaves, .. } = &mut self.statement {
             leaves.zeroize();
@@ -87,8 +87,8 @@ pub(super) struct Reduced {
 type Reductions = Vec<Result<Reduced, TaskError>>;
 
 /// The cost of hashing the trees, as a number of leaves. A path counts as one leaf for each level.
-fn weight(trees: &[Tree]) -> usize {
-    let of_tree = |tree: &Tree| match &tree.statement {
+fn weight(trees: &[MerkleSubmission]) -> usize {
+    let of_tree = |tree: &MerkleSubmission| match &tree.statement {
         Statement::MerkleLeaves { leaves, .. } => leaves.len(),
         Statement::MerklePath { path, .. } => path.len() + 1,
         Statement::User { .. } => 1,
@@ -110,7 +110,7 @@ pub(super) struct Reducer {
 }
 
 struct Waiting {
-    trees: Vec<Tree>,
+    trees: Vec<MerkleSubmission>,
     queued: Instant,
     reply: oneshot::Sender<Reductions>,
 }
@@ -124,7 +124,7 @@ impl Reducer {
     fn queue(
         &self,
         tenant: TenantId,
-        trees: Vec<Tree>,
+        trees: Vec<MerkleSubmission>,
     ) -> Result<oneshot::Receiver<Reductions>, TaskError> {
         let reducer = self.clone();
         let pool = self.pool.acting_for(QuotaOwner::Tenant(tenant));
@@ -147,7 +147,7 @@ impl Reducer {
         let mut all = Vec::new();
         let mut replies = Vec::new();
         for Waiting { trees, queued, reply } in self.take(tenant) {
-            if queued.elapsed() <= START_LIMIT && !reply.is_closed() {
+            if queued.elapsed() <= QUEUE_TIMEOUT && !reply.is_closed() {
                 replies.push((trees.len(), reply));
                 all.extend(trees);
             }
@@ -167,7 +167,7 @@ impl Reducer {
         }
     }
 
-    fn try_to_reduce(&self, all: &[Tree]) -> Option<Reductions> {
+    fn try_to_reduce(&self, all: &[MerkleSubmission]) -> Option<Reductions> {
         catch_unwind(AssertUnwindSafe(|| reduce_all(&self.data_key, all))).ok()
     }
 
@@ -191,7 +191,7 @@ impl Reducer {
 }
 
 /// Hashes several trees together. This blocks for up to seconds with 100,000 leaves.
-fn reduce_all(data_key: &DataKey, all: &[Tree]) -> Reductions {
+fn reduce_all(data_key: &DataKey, all: &[MerkleSubmission]) -> Reductions {
     let witnesses = witnesses(all.iter().map(|tree| &tree.statement)).into_iter();
     let seal = |(opened, tree): (Result<_, _>, _)| {
         opened.and_then(|(witness, root)| seal(data_key, tree, witness, root))
@@ -201,14 +201,14 @@ fn reduce_all(data_key: &DataKey, all: &[Tree]) -> Reductions {
 
 /// The size in bytes of a circuit's longest input. All inputs are padded to it, because the length
 /// of a sealed input must not reveal the depth of the tree or the position of the leaf.
-const fn capacity(circuit: &CircuitSpec) -> usize {
+const fn padded_input_len(circuit: &CircuitSpec) -> usize {
     // The leaf and its siblings. The index, the lengths and the frame take less than 64 bytes.
     32 * (circuit.depth as usize + 1) + 64
 }
 
 fn seal(
     data_key: &DataKey,
-    tree: &Tree,
+    tree: &MerkleSubmission,
     witness: MerkleWitness,
     root: Bytes32,
 ) -> Result<Reduced, TaskError> {
@@ -220,7 +220,7 @@ fn seal(
     // cost.
     let circuit = CircuitId::new(spec.name).map_err(internal)?;
     let encoded = Zeroizing::new(zkpnet_base::codec::encode(&input).map_err(internal)?);
-    let sealed = data_key.seal_input(tree.task, &encoded, capacity(spec), &tree.options);
+    let sealed = data_key.seal_input(tree.task, &encoded, padded_input_len(spec), &tree.options);
     Ok(Reduced { circuit, root: Digest(*root.as_bytes()), sealed_input: sealed.map_err(internal)? })
 }
 
@@ -281,9 +281,13 @@ mod tests {
         (0..count).map(|byte| Bytes32::new([byte; 32])).collect()
     }
 
-    fn tree() -> Tree {
+    fn tree() -> MerkleSubmission {
         let statement = Statement::MerkleLeaves { leaves: leaves(2), leaf_index: 0 };
-        Tree { task: TaskId(uuid::Uuid::nil()), statement, options: TaskOptions::default() }
+        MerkleSubmission {
+            task: TaskId(uuid::Uuid::nil()),
+            statement,
+            options: TaskOptions::default(),
+        }
     }
 
     #[test]

@@ -10,7 +10,7 @@
 use super::capacity::groups;
 use super::checked_request::CheckedRequest;
 use super::large_inputs::{Next, Staged, log_input_bytes_max};
-use super::reducer::{Reduced, Tree};
+use super::reducer::{MerkleSubmission, Reduced};
 use super::refusals::{BatchError, Stored, internal};
 use super::replay::KeyedInputs;
 use super::{Accepted, AcceptedBatch, Statement, Submit, TaskError, TasksHandle};
@@ -115,7 +115,7 @@ impl TasksHandle {
                     Some(new)
                 }
                 statement => {
-                    trees.push(Tree { task: id, statement, options: options.clone() });
+                    trees.push(MerkleSubmission { task: id, statement, options: options.clone() });
                     None
                 }
             };

@@ -87,7 +87,7 @@ impl<S: WitnessSource> Reader<'_, S> {
         let Some(circuit) = self.to_satisfy else { return Ok(chunk) };
         self.source.keep(&chunk)?;
         if self.bytes_left == 0
-            && let Some((witness, _capacity)) = self.source.take_kept()
+            && let Some((witness, _reservation)) = self.source.take_kept()
         {
             let witness = Arc::new(Zeroizing::new(witness));
             let client = WaitingClient::new(self.quota_owner);
@@ -157,7 +157,7 @@ impl TasksHandle {
             hasher,
         };
         self.require_leader()?;
-        let _position = self.arriving.enter(tenant)?;
+        let _permit = self.arriving.enter(tenant)?;
         let id = new_task_id();
         let new = NewTask::new(id, tenant, view.circuit.id.clone(), self.parts.raft.now());
         let mut new = for_input(NewTask { options, idempotency_key, ..new }, &input);

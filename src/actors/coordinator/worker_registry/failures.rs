@@ -8,8 +8,8 @@ use crate::coordinator::verifier::{CheckError, CheckProof};
 use crate::self_test::SelfTestProof;
 use crate::self_test::{CURVES, challenge, element};
 use zkpnet_ledger::{
-    Attempt, Command, Digest, Evidence, FailureCause, FailureKind, FleetMember, Ledger, Owner,
-    Rejection, ResourceUsage, Ruling, SelfTest, Task, TaskId, WorkerId,
+    Attempt, Command, Digest, Evidence, FailureAction, FailureCause, FailureKind, FaultSource,
+    FleetMember, Ledger, Rejection, ResourceUsage, SelfTest, Task, TaskId, WorkerId,
 };
 use zkpnet_proof::Bytes32;
 
@@ -40,9 +40,9 @@ pub(super) async fn record(
         let kind = meant(cause.kind, record);
         let is_witness_checked = is_witness_checked(ledger, record, &worker);
         let evidence = Evidence { kind, is_witness_checked, self_test };
-        Ok((evidence, ledger.ruling(record, &worker, evidence, &fleet)))
+        Ok((evidence, ledger.failure_action(record, &worker, evidence, &fleet)))
     };
-    let (evidence, ruling) = settled(&parts.raft, rule).await?;
+    let (evidence, failure_action) = settled(&parts.raft, rule).await?;
     let reason = if self_test == SelfTest::Failed {
         tracing::error!(%task, %worker, "a worker has failed its self-test");
         SELF_TEST_FAILED
@@ -51,13 +51,13 @@ pub(super) async fn record(
     };
     let cause = FailureCause::new(evidence.kind, cause.message());
     let at = parts.raft.now();
-    let command = match ruling {
-        Ruling::FailAttempt => Command::FailAttempt { task, attempt, worker, cause, at },
-        Ruling::FailTask => Command::FailTask { task, attempt, worker, cause, at },
-        Ruling::ReturnLease => Command::ReturnLease { task, attempt, worker, at },
+    let command = match failure_action {
+        FailureAction::FailAttempt => Command::FailAttempt { task, attempt, worker, cause, at },
+        FailureAction::FailTask => Command::FailTask { task, attempt, worker, cause, at },
+        FailureAction::ReturnLease => Command::ReturnLease { task, attempt, worker, at },
     };
     propose(&parts.raft, command.with_resource_usage(resource_usage)).await?;
-    Ok((evidence.owner() == Owner::Worker).then_some(Ended::Badly(reason)))
+    Ok((evidence.owner() == FaultSource::Worker).then_some(Ended::Badly(reason)))
 }
 
 /// What a worker's report means.
@@ -112,11 +112,12 @@ pub(super) fn disproved(ledger: &Ledger, task: TaskId, prover: &WorkerId) -> Vec
     let Some(record) = ledger.task(task).filter(failed) else { return Vec::new() };
     let has_program = |worker: &WorkerId| replaces_generator(ledger, record, worker);
     // A proof refutes only the verdicts of workers that compute the witness in the same way.
-    let excuses =
-        record.excuses(is_witness_checked(ledger, record, prover)).filter(|(prover_id, kind)| {
-            !kind.is_verdict() || has_program(&prover_id.worker) == has_program(prover)
+    let failures_blamed_elsewhere = record
+        .failures_blamed_elsewhere(is_witness_checked(ledger, record, prover))
+        .filter(|(prover_id, kind)| {
+            !kind.blames_input_or_circuit() || has_program(&prover_id.worker) == has_program(prover)
         });
-    let blamed = excuses.filter_map(|(attempt, kind)| {
+    let blamed = failures_blamed_elsewhere.filter_map(|(attempt, kind)| {
         // A process that has started since then is not to blame.
         let worker = ledger.worker(&attempt.worker)?;
         (worker.id != *prover && worker.registered_at <= attempt.granted_at).then(|| Counted {

@@ -182,7 +182,7 @@ async fn complete(
     verifying.tell_text("zkpnet.worker_id", &worker);
     let command = judge(parts, statement, proven).await.inspect_err(|_| verifying.fail())?;
     let ended = match &command {
-        Command::FailAttempt { cause, .. } if cause.kind.is_verdict() => None,
+        Command::FailAttempt { cause, .. } if cause.kind.blames_input_or_circuit() => None,
         Command::FailAttempt { cause, .. } => Some(Ended::Badly(cause.kind.as_str())),
         _ => Some(Ended::Well),
     };

@@ -238,8 +238,8 @@ impl Groth16Prover {
         programs: Programs<'_>,
         job: Job<'_>,
     ) -> Result<(TaskProof, PhaseTimes), FailureCause> {
-        let prove = || (circuit.prove_on_card(&witness, job), zkpnet_gpu::cards::take_time());
-        let (on_card, gpu_time) = match circuit.may_use_card() {
+        let prove = || (circuit.prove_on_gpu(&witness, job), zkpnet_gpu::cards::take_time());
+        let (on_card, gpu_time) = match circuit.may_use_gpu() {
             true => steps::time(Step::Proof, || self.threads.run(1, prove)).map_err(no_threads)?,
             false => (Err(Fallback::default()), Duration::ZERO),
         };
@@ -515,7 +515,7 @@ fn own_limit(reason: &dyn Display) -> FailureCause {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use zkpnet_ledger::Owner;
+    use zkpnet_ledger::FaultSource;
 
     #[test]
     fn a_key_is_made_on_the_threads_that_proofs_share() {
@@ -534,9 +534,15 @@ mod tests {
         let owner = |error: GeneratorError| {
             failure(&CircomError::Witness(error.into()).into()).kind.owner(false)
         };
-        assert_eq!(owner(GeneratorError::Assertion(Vec::new())), Owner::Input);
-        assert_eq!(owner(zkpnet_witness::engine::Halt::StackOverflow.into_error()), Owner::Circuit);
-        assert_eq!(owner(GeneratorError::Limit("it ran for too long".into())), Owner::Worker);
-        assert_eq!(owner(GeneratorError::System("no executable memory".into())), Owner::Worker);
+        assert_eq!(owner(GeneratorError::Assertion(Vec::new())), FaultSource::Input);
+        assert_eq!(
+            owner(zkpnet_witness::engine::Halt::StackOverflow.into_error()),
+            FaultSource::Circuit
+        );
+        assert_eq!(owner(GeneratorError::Limit("it ran for too long".into())), FaultSource::Worker);
+        assert_eq!(
+            owner(GeneratorError::System("no executable memory".into())),
+            FaultSource::Worker
+        );
     }
 }

@@ -107,7 +107,9 @@ impl ProofJob {
             prove(&pool, request, received, &revoked, &progress, on_start).await;
         self.resource_usage = resource_usage.map(with_messages);
         let self_test = match &proven {
-            Err(NoProof::Failed(cause)) if cause.kind.is_verdict() => self.test_self(&pool).await,
+            Err(NoProof::Failed(cause)) if cause.kind.blames_input_or_circuit() => {
+                self.test_self(&pool).await
+            }
             _ => None,
         };
         drop(slot);

@@ -11,7 +11,7 @@ use crate::api::tasks::task_id;
 use crate::problem::Problem;
 use crate::request::Query;
 use crate::state::AppState;
-use crate::timing::Sight;
+use crate::timing::TimingVisibility;
 use actix_web::HttpResponse;
 use actix_web::web::Path;
 use std::collections::BTreeMap;
@@ -79,8 +79,8 @@ pub(super) struct ProofInfo {
 }
 
 impl ProofInfo {
-    pub(super) fn of(task: &Task, team: Team, sight: &Sight) -> Self {
-        let precision = sight.of(task);
+    pub(super) fn of(task: &Task, team: Team, timing_visibility: &TimingVisibility) -> Self {
+        let precision = timing_visibility.of(task);
         let (name, _) = name_and_tag(task.circuit.name());
         let is_ready = task.status() == TaskStatus::Completed;
         let seconds = |milliseconds: u64| milliseconds as f64 / 1000.0;
@@ -163,8 +163,8 @@ pub(crate) async fn list_proofs(call: Call, path: Path<String>) -> ApiResult {
     };
     let found = call.state.tasks.list(list).await?;
     let team = Team::of(&call.state, &call.caller);
-    let sight = call.sight();
-    let info = |task: &Task| ProofInfo::of(task, team.clone(), &sight);
+    let timing_visibility = call.timing_visibility();
+    let info = |task: &Task| ProofInfo::of(task, team.clone(), &timing_visibility);
     Ok(HttpResponse::Ok().json(found.tasks.iter().map(info).collect::<Vec<_>>()))
 }
 
@@ -196,7 +196,8 @@ pub(crate) async fn get_proof(call: Call, path: Path<String>) -> ApiResult {
     let [proof, public, calldata, key] = parts;
     let includes = (includes(proof)?, includes(public)?, includes(calldata)?, includes(key)?);
     let view = task(&call.state, &call.caller, &path).await?;
-    let mut info = ProofInfo::of(&view.task, Team::of(&call.state, &call.caller), &call.sight());
+    let mut info =
+        ProofInfo::of(&view.task, Team::of(&call.state, &call.caller), &call.timing_visibility());
     if let Some(finished) = FinishedProof::of(&call.state, &view)? {
         let FinishedProof { key, proof, signals } = &finished;
         info.has_smart_contract_calldata = true;

@@ -80,7 +80,7 @@ fn refuse_prover(field: &str, json: Json) -> Result<(), FieldError> {
 pub(crate) async fn prove(call: Call, payload: Payload, path: Path<String>) -> ApiResult {
     let idempotency_key = idempotency_key(call.request.headers())?;
     // An unknown circuit is reported before a wrong field.
-    let (decoded, _capacity) =
+    let (decoded, _reservation) =
         read_compressed_body(&call.request, payload, &call.limits, |body| Ok(decode(body))).await?;
     let circuit = circuit(&call.caller, &path)?;
     call.intake().require(&circuit, idempotency_key.as_ref()).await?;
@@ -90,7 +90,7 @@ pub(crate) async fn prove(call: Call, payload: Payload, path: Path<String>) -> A
     let consistency = Consistency::AtLeast(accepted.commit_index);
     let get = GetTask { tenant: call.caller.tenant, task: accepted.task, consistency };
     let TaskView { task, .. } = call.state.tasks.get(get).await?;
-    let info = ProofInfo::of(&task, Team::of(&call.state, &call.caller), &call.sight());
+    let info = ProofInfo::of(&task, Team::of(&call.state, &call.caller), &call.timing_visibility());
     let mut response = HttpResponse::Created();
     if receipt.is_replay {
         response.insert_header(crate::api::tasks::REPLAYED);

@@ -3,7 +3,7 @@
 use crate::api::snarkjs::snarkjs_result;
 use crate::request::{RequestId, rfc3339};
 use crate::state::AppState;
-use crate::timing::{Precision, Sight};
+use crate::timing::{Precision, TimingVisibility};
 use indexmap::IndexMap;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -18,9 +18,9 @@ use zkpnet_ledger::{
 };
 use zkpnet_proof::catalog;
 
-pub(super) fn as_of_document(as_of: &AsOf, sight: &Sight) -> AsOfDocument {
+pub(super) fn as_of_document(as_of: &AsOf, timing_visibility: &TimingVisibility) -> AsOfDocument {
     let age_ms = as_of.age.map(|age| u64::try_from(age.as_millis()).unwrap_or(u64::MAX));
-    AsOfDocument { index: sight.log_index(as_of.index), age_ms }
+    AsOfDocument { index: timing_visibility.log_index(as_of.index), age_ms }
 }
 
 fn timings_document(timings: &Timings) -> TimingsDocument {
@@ -50,11 +50,12 @@ pub(crate) const fn whole_ms(us: u64) -> u64 {
 
 pub(super) fn list_documents(
     state: &AppState,
-    sight: &Sight,
+    timing_visibility: &TimingVisibility,
     list: &TaskList,
 ) -> impl Iterator<Item = TaskDocument> {
     let document = |task: &Task| {
-        let document = record_document(task, &input_names(&state.circuits, task), sight.of(task));
+        let document =
+            record_document(task, &input_names(&state.circuits, task), timing_visibility.of(task));
         with_facts(document, &state.circuits, task)
     };
     list.tasks.iter().map(document)
@@ -82,9 +83,14 @@ pub(super) fn view_document(
 }
 
 /// One of several tasks, with its proof.
-pub(crate) fn result_document(state: &AppState, sight: &Sight, view: &TaskView) -> TaskDocument {
+pub(crate) fn result_document(
+    state: &AppState,
+    timing_visibility: &TimingVisibility,
+    view: &TaskView,
+) -> TaskDocument {
     let names = input_names(&state.circuits, &view.task);
-    let document = view_document(view, &names, sight.of(&view.task), None, String::new());
+    let document =
+        view_document(view, &names, timing_visibility.of(&view.task), None, String::new());
     TaskDocument {
         success: None,
         request_id: None,
@@ -106,12 +112,16 @@ pub(super) fn with_facts(
 /// The task that a submission has waited for.
 pub(super) fn submission_document(
     state: &AppState,
-    sight: &Sight,
+    timing_visibility: &TimingVisibility,
     view: &TaskView,
     id: RequestId,
 ) -> TaskDocument {
     let success = Some(!view.task.status().is_failure());
-    TaskDocument { success, request_id: Some(id.0), ..result_document(state, sight, view) }
+    TaskDocument {
+        success,
+        request_id: Some(id.0),
+        ..result_document(state, timing_visibility, view)
+    }
 }
 
 /// A task as an element of a list.

@@ -6,13 +6,13 @@ use super::task_id;
 use crate::api::call::{ApiResult, Call};
 use crate::oversight::Scope;
 use crate::request::{Query, RequestId, rfc3339};
-use crate::timing::{Precision, Sight};
+use crate::timing::{Precision, TimingVisibility};
 use actix_web::HttpResponse;
 use actix_web::web::Path;
 use zkpnet_actors::coordinator::raft_node::Consistency;
 use zkpnet_actors::coordinator::tasks::{Explanation, GetTask, Obstacle};
 use zkpnet_api::{ExplainResponse, WaitingDocument};
-use zkpnet_ledger::{Outlook, WaitingFor};
+use zkpnet_ledger::{Forecast, WaitingFor};
 
 fn waiting_document(waiting_for: &WaitingFor, tasks_ahead: Option<u64>) -> WaitingDocument {
     let reason = match waiting_for {
@@ -52,16 +52,16 @@ fn obstacle_document(obstacle: Obstacle, precision: Precision) -> WaitingDocumen
 
 fn explain_response(
     explanation: &Explanation,
-    sight: &Sight,
+    timing_visibility: &TimingVisibility,
     RequestId(request_id): RequestId,
 ) -> ExplainResponse {
-    let Explanation { task, outlook, obstacle } = explanation;
-    let Outlook { waiting_for, tasks_ahead, starts_in_ms, ends_in_ms } = outlook;
-    let precision = sight.of(task);
+    let Explanation { task, forecast, obstacle } = explanation;
+    let Forecast { waiting_for, tasks_ahead, starts_in_ms, ends_in_ms } = forecast;
+    let precision = timing_visibility.of(task);
     let waiting_for = waiting_for.as_ref().map(|reason| precision.waiting_for(reason));
     let waiting_for = waiting_for.map(|reason| waiting_document(&reason, *tasks_ahead));
     // The obstacle and the estimates come from other tasks.
-    let obstacle = obstacle.map(|obstacle| obstacle_document(obstacle, sight.overall));
+    let obstacle = obstacle.map(|obstacle| obstacle_document(obstacle, timing_visibility.overall));
     ExplainResponse {
         success: !task.status().is_failure(),
         task_id: task.id.to_string(),
@@ -73,8 +73,8 @@ fn explain_response(
         ended_at: task.finished_at().map(|at| precision.text(at)),
         waiting_for: obstacle.or(waiting_for),
         tasks_ahead: *tasks_ahead,
-        starts_in_ms: starts_in_ms.map(|ms| sight.overall.estimate_ms(ms)),
-        ends_in_ms: ends_in_ms.map(|ms| sight.overall.estimate_ms(ms)),
+        starts_in_ms: starts_in_ms.map(|ms| timing_visibility.overall.estimate_ms(ms)),
+        ends_in_ms: ends_in_ms.map(|ms| timing_visibility.overall.estimate_ms(ms)),
         request_id,
     }
 }
@@ -100,7 +100,7 @@ pub(crate) async fn get(call: Call, path: Path<String>) -> ApiResult {
     let scope = Scope::of_task(&call.request, &call.state, call.caller, task, consistency).await?;
     let get = GetTask { tenant: scope.reader.tenant, task, consistency };
     let explanation = call.state.tasks.explanation(get).await?;
-    let response = explain_response(&explanation, &call.sight(), call.id);
+    let response = explain_response(&explanation, &call.timing_visibility(), call.id);
     Ok(HttpResponse::Ok().json(ExplainResponse { tenant: scope.foreign_name(), ..response }))
 }
 

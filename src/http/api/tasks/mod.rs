@@ -300,7 +300,7 @@ pub(crate) async fn retry(call: Call, payload: Payload, path: Path<String>) -> A
         task,
         idempotency_key: idempotency_key.clone(),
         submitted_by: call.caller_id(),
-        only_own: !call.sight().overall.is_exact(),
+        only_own: !call.timing_visibility().overall.is_exact(),
     };
     let receipt = call.state.tasks.retry(retry, span_of(&call.request)).await?;
     Ok(respond_accepted(&receipt.for_key(idempotency_key.as_ref()), call.id))

@@ -12,7 +12,7 @@ use crate::oversight::Scope;
 use crate::problem::Problem;
 use crate::request::{Query, parse_rfc3339};
 use crate::state::AppState;
-use crate::timing::Sight;
+use crate::timing::TimingVisibility;
 use actix_web::web::Path;
 use actix_web::{HttpRequest, HttpResponse};
 use futures_util::future::{Either, select};
@@ -63,19 +63,20 @@ pub(crate) async fn get(call: Call, path: Path<String>) -> ApiResult {
     }
     let scope = Scope::of_task(&call.request, &call.state, call.caller, task, consistency).await?;
     let tenant = scope.reader.tenant;
-    let sight = call.sight();
+    let timing_visibility = call.timing_visibility();
     let view = match wait {
         Some(wait) => {
             let limit = wait.min(call.limits.wait_max);
             let read = async |limit| wait_for(&call.state, AwaitTask { tenant, task, limit }).await;
-            sight.wait(&call.state, Some(task), limit, read).await?
+            timing_visibility.wait(&call.state, Some(task), limit, read).await?
         }
         None => call.state.tasks.get(GetTask { tenant, task, consistency }).await?,
     };
-    let as_of = (consistency == Consistency::Stale).then(|| as_of_document(&view.as_of, &sight));
+    let as_of = (consistency == Consistency::Stale)
+        .then(|| as_of_document(&view.as_of, &timing_visibility));
     let circuits = &call.state.circuits;
     let names = input_names(circuits, &view.task);
-    let task = view_document(&view, &names, sight.of(&view.task), as_of, call.id.0);
+    let task = view_document(&view, &names, timing_visibility.of(&view.task), as_of, call.id.0);
     let task =
         TaskDocument { tenant: scope.foreign_name(), ..with_facts(task, circuits, &view.task) };
     super::note_received(&call.request, &call.state, &view);
@@ -143,26 +144,30 @@ pub(crate) async fn list(call: Call) -> ApiResult {
     let scope = Scope::of_list(&call.request, &call.state, call.caller, tenant.as_deref()).await?;
     let (mut list, short) = list_request(&call.request, &scope.reader)?;
     let filter = list.filter.clone();
-    let sight = call.sight();
+    let timing_visibility = call.timing_visibility();
     // A search by exact times would find when a task was submitted. So the search covers whole
     // minutes, and the filter applies to the times that the caller sees.
-    list.filter.since = filter.since.map(|since| sight.overall.time(since));
-    list.filter.until = filter.until.map(|until| sight.overall.end(until));
+    list.filter.since = filter.since.map(|since| timing_visibility.overall.time(since));
+    list.filter.until = filter.until.map(|until| timing_visibility.overall.end(until));
     let (mut tasks, next, as_of) = match short {
-        None => read_page(&call.state, &sight, list).await?,
+        None => read_page(&call.state, &timing_visibility, list).await?,
         Some(short) => {
             let found = scan(&call.state, list, |task| short_id(task.id) == short).await?;
-            (list_documents(&call.state, &sight, &found).collect(), found.next_before, found.as_of)
+            (
+                list_documents(&call.state, &timing_visibility, &found).collect(),
+                found.next_before,
+                found.as_of,
+            )
         }
     };
-    if !sight.overall.is_exact() {
+    if !timing_visibility.overall.is_exact() {
         tasks.retain(|task| is_in_period(task, &filter));
     }
     Ok(HttpResponse::Ok().json(TaskListResponse {
         success: true,
         tasks,
         next_cursor: next.map(|before| encode(before, &filter)),
-        as_of: as_of_document(&as_of, &sight),
+        as_of: as_of_document(&as_of, &timing_visibility),
         request_id: call.id.0,
     }))
 }
@@ -176,7 +181,7 @@ fn is_in_period(task: &TaskDocument, filter: &TaskFilter) -> bool {
 /// Reads in steps until the page is full. Also returns where the next page begins.
 async fn read_page(
     state: &AppState,
-    sight: &Sight,
+    timing_visibility: &TimingVisibility,
     mut rest: ListTasks,
 ) -> Result<(Vec<TaskDocument>, Option<ListPosition>, AsOf), Problem> {
     let step = |rest: &ListTasks| {
@@ -190,7 +195,8 @@ async fn read_page(
     // This node's copy is now as current as the request demands.
     rest.consistency = Consistency::Stale;
     loop {
-        let left_out = page.fill(positions.into_iter().zip(list_documents(state, sight, &found)));
+        let left_out =
+            page.fill(positions.into_iter().zip(list_documents(state, timing_visibility, &found)));
         rest.before = left_out.or(found.next_before);
         rest.limit = rest.limit.saturating_sub(STEP_TASKS);
         // A short step has searched as far as one request may.

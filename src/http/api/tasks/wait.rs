@@ -99,7 +99,7 @@ pub(crate) async fn respond_after(
     };
     match view {
         Some(view) => {
-            let task = submission_document(&call.state, &call.sight(), &view, call.id);
+            let task = submission_document(&call.state, &call.timing_visibility(), &view, call.id);
             let body = EndedResponse { task, message: ENDED_MESSAGE };
             accepted_with(StatusCode::OK, receipt).json(body)
         }

@@ -61,14 +61,14 @@ fn bytes_that_are_no_text_are_refused() {
 #[test]
 fn numbers_are_told_apart() {
     let kind = |text: &str| match parse(text.as_bytes()) {
-        Ok(Json::Incomplete(kind)) => Some(kind),
+        Ok(Json::OtherNumber(kind)) => Some(kind),
         _ => None,
     };
-    assert!(matches!(parse(b"18446744073709551615"), Ok(Json::Whole(u64::MAX))));
-    assert_eq!(kind("18446744073709551616"), Some(Incomplete::Inexact));
-    assert_eq!(kind("-1"), Some(Incomplete::Negative));
-    assert_eq!(kind("0.5"), Some(Incomplete::Fraction));
-    assert_eq!(kind("1e2"), Some(Incomplete::Inexact));
+    assert!(matches!(parse(b"18446744073709551615"), Ok(Json::U64(u64::MAX))));
+    assert_eq!(kind("18446744073709551616"), Some(OtherNumber::Inexact));
+    assert_eq!(kind("-1"), Some(OtherNumber::Negative));
+    assert_eq!(kind("0.5"), Some(OtherNumber::Fraction));
+    assert_eq!(kind("1e2"), Some(OtherNumber::Inexact));
     assert!(refusal("1e999").contains("number out of range"));
 }
 

@@ -4,11 +4,11 @@ use super::*;
 use zkpnet_ledger::{Attempt, TaskId, TenantId, UnixMillis, WorkerId};
 
 fn proposal(command: Command) -> Proposal {
-    let capacity = Arc::new(Semaphore::new(1)).try_acquire_owned().unwrap();
+    let permit = Arc::new(Semaphore::new(1)).try_acquire_owned().unwrap();
     Proposal {
         command: LogCommand::Current(command),
         bytes: 1,
-        answer: Responder::new(capacity, Box::new(drop)),
+        answer: Responder::new(permit, Box::new(drop)),
     }
 }
 

@@ -251,7 +251,7 @@ async fn answer(
     replies: mpsc::Sender<Vec<u8>>,
 ) -> WireError {
     let bytes_max = shared.options.frame_bytes_max;
-    let capacity = Arc::new(Semaphore::new(IN_FLIGHT_MAX));
+    let permits = Arc::new(Semaphore::new(IN_FLIGHT_MAX));
     let mut handlers = JoinSet::new();
     let on_part = |bytes| {
         if let Some(endpoint) = shared.endpoint().filter(|_| who.member.is_some()) {
@@ -277,7 +277,7 @@ async fn answer(
                 }
             }
             ToAcceptor::Request { id, request } => {
-                let Ok(permit) = capacity.clone().acquire_owned().await else {
+                let Ok(permit) = permits.clone().acquire_owned().await else {
                     return WireError::Closed;
                 };
                 let shared = shared.clone();

@@ -8,7 +8,7 @@ use ark_bn254::Bn254;
 use ark_ff::PrimeField;
 
 use super::*;
-use crate::field::Prime254;
+use crate::field::SimdPrimeField;
 use crate::groups::{Group, Groups, powers_of_three};
 use crate::ntt::Scalar;
 use crate::tests::{cases, taint};
@@ -41,7 +41,7 @@ fn expected<C: MsmCurve>(
 }
 
 /// The kernel is called directly, because `scale` would mend a failed product.
-fn assert_kernels_are_right<F: Scalar<Prime: PrimeField + Prime254>, C: Group<F>>() {
+fn assert_kernels_are_right<F: Scalar<Prime: PrimeField + SimdPrimeField>, C: Group<F>>() {
     let points = powers_of_three::<F, C>(19);
     let [factor, ratio] = random::<F::Prime>();
     for scalars in [Powers::new(&factor, &ratio), Powers::constant(&-ratio)] {
@@ -57,7 +57,7 @@ fn every_kernel_gives_the_products_of_the_public_code() {
     in_all_groups!(assert_kernels_are_right);
 }
 
-fn assert_special_cases_are_right<F: Scalar<Prime: PrimeField + Prime254>, C: Group<F>>() {
+fn assert_special_cases_are_right<F: Scalar<Prime: PrimeField + SimdPrimeField>, C: Group<F>>() {
     let mut points = powers_of_three::<F, C>(3);
     points[1] = Affine::INFINITY;
     for scalar in crate::msm::scale::tests::scalars::<F::Prime>() {
@@ -94,7 +94,7 @@ fn the_caller_does_the_work_of_threads_that_their_guard_refuses() {
     }
 }
 
-fn assert_stack_suffices<F: Scalar<Prime: PrimeField + Prime254>, C: Group<F>>() {
+fn assert_stack_suffices<F: Scalar<Prime: PrimeField + SimdPrimeField>, C: Group<F>>() {
     let mut points = powers_of_three::<F, C>(2);
     let [factor, ratio] = random::<F::Prime>();
     let scalars = Powers::new(&factor, &ratio);
@@ -157,7 +157,10 @@ fn no_inversion_gets_the_same_value_twice() {
     assert!(equal.len() > 190);
 }
 
-fn assert_nothing_follows_the_secrets<F: Scalar<Prime: PrimeField + Prime254>, C: Group<F>>() {
+fn assert_nothing_follows_the_secrets<
+    F: Scalar<Prime: PrimeField + SimdPrimeField>,
+    C: Group<F>,
+>() {
     let points = powers_of_three::<F, C>(9);
     let public = random::<F::Prime>();
     let mut secrets = public;

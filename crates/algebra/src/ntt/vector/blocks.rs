@@ -1,7 +1,7 @@
 //! Work on each block of a polynomial, before, between and after its NTTs.
 
 use super::{LEAF, SIZE_MIN};
-use crate::field::{Integer, Prime254};
+use crate::field::{Integer, SimdPrimeField};
 use crate::ntt::Scalar;
 use crate::simd::{Lazy, Work};
 

@@ -1,6 +1,6 @@
 //! The factors of the vectorised NTTs.
 
-use crate::field::{BaseField, Prime254};
+use crate::field::{BaseField, SimdPrimeField};
 use crate::ntt::twiddles::{bit_reverse, mirror};
 use crate::ntt::{Scalar, Scales};
 use crate::pool::prelude::*;

@@ -7,7 +7,7 @@ use std::ops::{Add, Mul};
 use num_bigint::BigInt;
 
 use super::integer::{Integer, Range, power};
-use crate::field::Prime254;
+use crate::field::SimdPrimeField;
 use crate::field::narrow::{Columns, LIMB_BITS, LIMBS, TOP_BITS, Word};
 
 impl Integer {
@@ -56,7 +56,7 @@ fn any_up_to(max: &BigInt) -> [Integer; LIMBS] {
 }
 
 /// No word overflows, and one subtraction of p reduces the result.
-fn assert_has_capacity<F: Prime254>() {
+fn assert_has_capacity<F: SimdPrimeField>() {
     let p = F::MODULUS.iter().rev().fold(BigInt::ZERO, |high, word| (high << 64) + word);
     let [a, b, c, d] = [&p; 4].map(any_up_to);
     let product = || Columns::zero().plus_product(&a, &b);

@@ -7,13 +7,13 @@
 use super::memory::narrow::{Element, OFFSET};
 use super::product::Fixed;
 use super::{Fma254, NARROW, kernel, memory};
-use crate::field::{Prime254, sum};
+use crate::field::{SimdPrimeField, sum};
 use crate::simd::{Lazy, Simd};
 
 type Lanes = super::Lanes<NARROW>;
 
 #[cfg(target_arch = "aarch64")]
-impl<F: Prime254> Fma254<F> {
+impl<F: SimdPrimeField> Fma254<F> {
     /// Returns a value if the process has chosen NEON. That choice is made for BN254 only.
     #[inline]
     pub(crate) fn chosen_neon() -> Option<Self> {
@@ -23,7 +23,7 @@ impl<F: Prime254> Fma254<F> {
 }
 
 /// Carries are never delayed here, but limbs of sums are larger than normalised ones.
-impl<F: Prime254> Lazy for Fma254<F> {
+impl<F: SimdPrimeField> Lazy for Fma254<F> {
     const RADIX_BITS: i32 = 255;
     const IS_TIGHT: bool = true;
     /// Whether the modulus has 255 bits. Then a product of two reduced elements is below 0.73 p,

@@ -22,7 +22,7 @@ use memory::narrow::Element;
 use memory::{Stored, wide};
 
 use super::{Lazy, Limbed, NARROW, Simd, WIDE, Work};
-use crate::field::Prime254;
+use crate::field::SimdPrimeField;
 
 /// Proof that this processor has the instructions of the kernels, for elements `E` with `L` limbs.
 #[derive(Clone, Copy, Debug)]
@@ -163,7 +163,7 @@ impl<F: Limbed<L>, E: Stored<L, Field = F>, const L: usize> Simd for Ifma<E, L> 
     }
 }
 
-impl<F: Prime254> Lazy for Ifma254<F> {
+impl<F: SimdPrimeField> Lazy for Ifma254<F> {
     const RADIX_BITS: i32 = 260;
     const IS_TIGHT: bool = false;
     type Fixed = kernel::Fixed<NARROW>;

@@ -69,7 +69,7 @@ impl Groth16Prover {
             // Given a wrong witness, some provers fail and others write a false proof. Only our own
             // prover tells that from a defect. Otherwise wrong inputs would pause the worker.
             Err(cause) if cause.kind == DOUBTFUL => match prove_here() {
-                Err(verdict) if verdict.kind.is_verdict() => Err(verdict),
+                Err(verdict) if verdict.kind.blames_input_or_circuit() => Err(verdict),
                 // The proof is dropped, so that a broken program shows, and its worker is paused.
                 _ => Err(FailureCause::new(FailureKind::ProverError, cause.message())),
             },

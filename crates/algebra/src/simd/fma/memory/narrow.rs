@@ -5,7 +5,7 @@ use std::marker::PhantomData;
 use zeroize::DefaultIsZeroes;
 
 use super::{Half, NARROW, Quad, Stored, offset, reduced};
-use crate::field::{Prime254, difference, sum};
+use crate::field::{SimdPrimeField, difference, sum};
 use crate::simd::packed::{CacheLine, Packed};
 
 /// The topmost limb has the bits that are left.
@@ -23,9 +23,9 @@ impl<F> Default for Element<F> {
     }
 }
 
-impl<F: Prime254> DefaultIsZeroes for Element<F> {}
+impl<F: SimdPrimeField> DefaultIsZeroes for Element<F> {}
 
-impl<F: Prime254> Element<F> {
+impl<F: SimdPrimeField> Element<F> {
     #[cfg(test)]
     pub(crate) fn words(&self) -> &[u64; 4] {
         &self.0
@@ -43,7 +43,7 @@ impl<F: Prime254> Element<F> {
     }
 }
 
-impl<F: Prime254> Packed for Element<F> {
+impl<F: SimdPrimeField> Packed for Element<F> {
     type Field = F;
     type Alignment = CacheLine;
 
@@ -81,7 +81,7 @@ impl<F: Prime254> Packed for Element<F> {
     }
 }
 
-impl<F: Prime254> Stored<NARROW> for Element<F> {
+impl<F: SimdPrimeField> Stored<NARROW> for Element<F> {
     const TOP_BITS: u32 = TOP_BITS;
 
     #[inline(always)]

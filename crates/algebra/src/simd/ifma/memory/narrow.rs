@@ -11,7 +11,7 @@ use std::marker::PhantomData;
 use zeroize::DefaultIsZeroes;
 
 use super::{Lanes, Stored, limb, loaded, stored};
-use crate::field::{Prime254, difference, sum};
+use crate::field::{SimdPrimeField, difference, sum};
 use crate::simd::NARROW;
 use crate::simd::packed::{CacheLine, Packed};
 
@@ -26,7 +26,7 @@ impl<F> Default for Element<F> {
     }
 }
 
-impl<F: Prime254> DefaultIsZeroes for Element<F> {}
+impl<F: SimdPrimeField> DefaultIsZeroes for Element<F> {}
 
 impl<F> Element<F> {
     pub(crate) fn words(&self) -> &[u64; 4] {
@@ -38,7 +38,7 @@ impl<F> Element<F> {
     }
 }
 
-impl<F: Prime254> Packed for Element<F> {
+impl<F: SimdPrimeField> Packed for Element<F> {
     type Field = F;
     type Alignment = CacheLine;
 
@@ -69,7 +69,7 @@ impl<F: Prime254> Packed for Element<F> {
     }
 }
 
-impl<F: Prime254> Stored<NARROW> for Element<F> {
+impl<F: SimdPrimeField> Stored<NARROW> for Element<F> {
     #[inline]
     #[target_feature(enable = "avx512f,avx512ifma")]
     unsafe fn gather(elements: [&Self; 8]) -> Lanes<NARROW> {
