@@ -220,7 +220,7 @@ prover:
   # are evicted first. A single larger key is still loaded.
   keys_memory_bytes_max: 2GiB
   # The part of `keys_memory_bytes_max` for precomputed MSM tables. Keys that are used often get
-  # them, a `.zkey` up to 2^16 constraints. 0 turns the tables off.
+  # them, up to 2^16 constraints. 0 turns the tables off.
   tables_memory_bytes_max: 512MiB
   # Memory for proofs in progress, without proving keys. A proof waits until there is enough. One
   # that needs more than this runs alone.

@@ -333,7 +333,7 @@ section! {
     /// keys are evicted first. A single larger key is still loaded.
     keys_memory_bytes_max: ByteSize = Same("2GiB"), Between("16MiB", "1TiB"), Roles::PROVING;
     /// The part of `keys_memory_bytes_max` for precomputed MSM tables. Keys that are used often get
-    /// them, a `.zkey` up to 2^16 constraints. 0 turns the tables off.
+    /// them, up to 2^16 constraints. 0 turns the tables off.
     tables_memory_bytes_max: ByteSize = Same("512MiB"), Between("0B", "1TiB"), Roles::PROVING;
     /// Memory for proofs in progress, without proving keys. A proof waits until there is enough.
     /// One that needs more than this runs alone.

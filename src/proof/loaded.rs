@@ -20,8 +20,7 @@ use zkpnet_failpoints::{Failpoint, is_failpoint_enabled};
 use zkpnet_gpu::cards::{Cards, Fallback};
 use zkpnet_groth16::PrepareError;
 use zkpnet_groth16::bls12_381::witness_of;
-use zkpnet_groth16::circom::tables::Tables;
-use zkpnet_groth16::circom::{Backend as _, Proof};
+use zkpnet_groth16::circom::{Backend as _, Proof, Prover};
 use zkpnet_ledger::Digest;
 use zkpnet_prover::{Circuit, Loader, TestKeys};
 use zkpnet_witness::{CodeCache, Limits};
@@ -140,8 +139,8 @@ impl LoadedCircuit {
     }
 
     /// `None` if a program proves.
-    pub fn tables(&self) -> Option<&dyn Tables> {
-        self.in_process().map(|circuit| circuit.prover().tables())
+    pub fn prover(&self) -> Option<&Prover> {
+        self.in_process().map(Circuit::prover)
     }
 
     /// Computes the witness, which needs only one thread. `large` is the content of the file that

@@ -70,7 +70,9 @@ pub(crate) async fn run(args: &ServiceArgs) -> anyhow::Result<Outcome> {
         let key = ProvingKey::generate(circuit, &mut UnwrapErr(SysRng))?;
         let circuit = LoadedCircuit::from_catalog(&key)?;
         circuit.prove_input(&input)?;
-        circuit.tables().inspect(|tables| tables.make(Coverage::Gaining, tables_bytes_max, &|| {}));
+        if let Some(prover) = circuit.prover() {
+            prover.tables().make(Coverage::Gaining, tables_bytes_max, &|| {});
+        }
         Ok(circuit)
     };
     let key = spawn_blocking(make).await?;

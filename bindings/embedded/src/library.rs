@@ -91,7 +91,9 @@ impl Library {
     }
 
     pub(crate) fn make_space(&self, bytes: u64) -> Result<(), Error> {
-        memory::make_space(bytes, || zkpnet_prover::Circuit::evict_tables() || self.keys.evict())
+        memory::make_space(bytes, || {
+            zkpnet_prover::Circuit::release_spare_memory() || self.keys.evict()
+        })
     }
 
     fn make_space_to_compile(&self, module_bytes: u64) -> Result<(), Error> {

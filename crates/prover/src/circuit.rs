@@ -15,13 +15,13 @@ use zkpnet_witness::{GeneratorError, Place, stoppable};
 use crate::blinding::Blinding;
 use crate::description::{Description, WitnessError};
 use crate::environment::key_cache_bytes;
-use crate::platform::{Fallback, Offload, Tables};
+use crate::platform::{Fallback, KeyBudget, Offload};
 use crate::proof::Proof;
 use crate::witness::{Log, WitnessCalculator};
 
-/// A binding reports a wrong value of the variable. In Rust, that only costs the tables.
-pub(crate) static TABLES: LazyLock<Tables> =
-    LazyLock::new(|| Tables::new(key_cache_bytes().unwrap_or(0)));
+/// A binding reports a wrong value of the variable. In Rust, that only costs speed.
+pub(crate) static KEY_BUDGET: LazyLock<KeyBudget> =
+    LazyLock::new(|| KeyBudget::new(key_cache_bytes().unwrap_or(0)));
 
 /// A circuit with its key, ready for proofs. Load it once: threads can share it.
 pub struct Circuit {
@@ -102,7 +102,7 @@ impl Circuit {
         stop: &Stop,
         log: Log<'_>,
     ) -> Result<Proof, ProveError> {
-        let _running = TABLES.begin_proof(&self.prover);
+        let _running = KEY_BUDGET.begin_proof(&self.prover);
         let elapsed = crate::platform::stopwatch();
         let signal = stop.clone();
         let compute = || self.calculator.witness_logged(inputs, log);
@@ -129,7 +129,7 @@ impl Circuit {
     /// # Errors
     /// As [`Self::prove`].
     pub fn prove_witness(&self, witness: &Witness) -> Result<Proof, ProveError> {
-        let _running = TABLES.begin_proof(&self.prover);
+        let _running = KEY_BUDGET.begin_proof(&self.prover);
         self.prove_anywhere(witness, Job::new(&Stop::new(), &|| Duration::ZERO))
     }
 
@@ -180,9 +180,9 @@ impl Circuit {
         MemoryBound { whole: bound.whole.max(self.calculator.run_bytes()), ..bound }
     }
 
-    /// Drops the tables of the least recently used circuit. False if none has any.
-    pub fn evict_tables() -> bool {
-        TABLES.evict()
+    /// Frees memory that only makes the least recently used circuit faster. False if none has any.
+    pub fn release_spare_memory() -> bool {
+        KEY_BUDGET.evict()
     }
 
     /// False if [`Self::prove_on_gpu`] would certainly decline.

@@ -7,7 +7,7 @@ use zkpnet_circom::Zkey;
 use zkpnet_groth16_core::{PointChecks, Prover, Shortcuts, TestKeys, memory_to_prove};
 use zkpnet_witness::Limits;
 
-use crate::circuit::{Circuit, TABLES};
+use crate::circuit::{Circuit, KEY_BUDGET};
 use crate::environment;
 use crate::files::{LoadError, Sources, open_key};
 use crate::platform::Devices;
@@ -205,14 +205,14 @@ impl Circuit {
         let header = key.header().clone();
         let ((calculator, prover), offload) = devices.load(&header, || {
             let mut calculator = calculator()?;
-            TABLES.make_way_for(|| memory_to_prove(&header, rayon::current_num_threads()));
+            KEY_BUDGET.make_way_for(|| memory_to_prove(&header, rayon::current_num_threads()));
             let r1cs = calculator.read_constraints()?;
             let prover = Prover::open(r1cs.as_ref(), key, POINT_CHECKS, test_keys);
             let prover = Arc::new(prover.map_err(|error| LoadError::from_key(&error))?);
             calculator.set_constraints(prover.constraints());
             Ok((calculator, prover))
         })?;
-        TABLES.add(&prover);
+        KEY_BUDGET.add(&prover);
         Ok(Self { calculator, prover, offload, shortcuts })
     }
 }

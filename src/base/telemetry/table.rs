@@ -389,8 +389,8 @@ metrics! {
         PROVER_PHASE_DURATION: PROOF_TIMES, "zkpnet_prover_phase_duration_seconds"
             ["circuit", "phase"], WORKER;
             "Time of a proof's phase: wait (for threads and memory), synthesis (witness), products \
-             (matrices times witness), fft (NTTs), msm (three MSMs) or check (0 except for Merkle \
-             circuits). With several threads, phases overlap."
+             (matrices times witness), fft (NTTs), msm (three MSMs) or check (verification). \
+             With several threads, phases overlap."
         PROVER_RUNNING: GAUGE, "zkpnet_prover_proofs_running", WORKER;
             "Proofs in progress, including those that wait for threads and memory."
         PROVER_KEYS: GAUGE, "zkpnet_prover_keys", WORKER;

@@ -28,7 +28,7 @@ use zkpnet_circom::KeyPoints;
 use zkpnet_groth16::circom::Proof;
 use zkpnet_ledger::{Circuit, Digest, PUBLIC_SIGNALS_CEILING, Task, TaskId};
 use zkpnet_macros::{api_object, api_request};
-use zkpnet_proof::{Bytes32, ProofBytes};
+use zkpnet_proof::Bytes32;
 
 /// The names of the public signals' field: in a task, in an exported proof, and in snarkjs.
 const SIGNALS: [&str; 3] = ["public_inputs", "public_signals", "publicSignals"];
@@ -323,14 +323,9 @@ pub(super) fn decode_proof(proof: TextOrObject) -> Result<Vec<u8>, Problem> {
             return Ok(proof.map_err(invalid_proof)?.as_bytes().to_vec());
         }
     };
-    // A proof on BN254 has 256 bytes. Everything else must have the form of one on BLS12-381.
-    match hex::decode(&text) {
-        Ok(bytes) if bytes.len() == 256 => Ok(bytes),
-        _ => match text.parse::<ProofBytes>() {
-            Ok(proof) => Ok(proof.as_bytes().to_vec()),
-            Err(error) => Err(Problem::field("proof", error.to_string())),
-        },
-    }
+    let reason = "a proof must be 384 hex digits on BLS12-381 or 512 on BN254, without 0x";
+    let bytes = hex::decode(&text).ok().filter(|bytes| matches!(bytes.len(), 192 | 256));
+    bytes.ok_or_else(|| Problem::field("proof", reason))
 }
 
 fn decode_key(json: Json) -> Result<KeyPoints, FieldError> {

@@ -55,9 +55,9 @@ pub(super) fn slowed() -> Vec<u8> {
     let section = |id| sections.iter().find(|section| section.0 == id).cloned().unwrap();
     let exports = section(7).2;
     // An export is its name, its kind and its index, which takes one byte here.
-    let host = |name: &[u8]| zkpnet_test_support::hosts_of(name, &exports)[0] + name.len() + 1;
-    let set_at = host(b"setInputSignal");
-    let read_at = host(b"readSharedRWMemory");
+    let index = |name: &[u8]| zkpnet_test_support::positions_of(name, &exports)[0] + name.len() + 1;
+    let set_at = index(b"setInputSignal");
+    let read_at = index(b"readSharedRWMemory");
     let body = [
         // Two more locals. n = readSharedRWMemory(7) << 8
         &[1, 2, 0x7e, 0x41, 7, 0x10, exports[read_at], 0xad, 0x42, 8, 0x86, 0x21, 3][..],

@@ -38,7 +38,7 @@ fn wide_circuit(folder: &Path) -> [PathBuf; 2] {
 }
 
 fn element(value: u8) -> [u8; 32] {
-    std::array::from_fn(|host| if host == 0 { value } else { 0 })
+    std::array::from_fn(|index| if index == 0 { value } else { 0 })
 }
 
 /// A coordinator with the circuits `age` and `wide`.

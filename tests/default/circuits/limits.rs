@@ -5,7 +5,7 @@ use super::*;
 
 /// Writes a circuit with so many public inputs, and its witness.
 fn with_signals(lab: &Lab, count: u32) -> [PathBuf; 2] {
-    let one: [u8; 32] = std::array::from_fn(|host| u8::from(host == 0));
+    let one: [u8; 32] = std::array::from_fn(|index| u8::from(index == 0));
     let mut matrices = <[Matrix; 3]>::default();
     matrices.iter_mut().for_each(|matrix| matrix.push([Term { wire: 1, coefficient: 0 }]));
     let r1cs = R1cs {

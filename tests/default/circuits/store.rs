@@ -195,7 +195,7 @@ fn wide_circuit(r1cs: &Path) -> Value {
         matrix.push([Term { wire, coefficient: 0 }]);
     }
     let curve = Curve::Bn254;
-    let one = std::array::from_fn(|host| u8::from(host == 0));
+    let one = std::array::from_fn(|index| u8::from(index == 0));
     let public_outputs = 1;
     let public_inputs = 0;
     let private_inputs = 1;

@@ -23,7 +23,7 @@ const CANARY: [u8; 32] = *b"the canary of a secret witness!\0";
 const PATH: &str = "/api/v1/circuits/wide/prove";
 
 fn number(value: u8) -> [u8; 32] {
-    std::array::from_fn(|host| if host == 0 { value } else { 0 })
+    std::array::from_fn(|index| if index == 0 { value } else { 0 })
 }
 
 /// Adds a circuit whose wire 2 is the square root of `factor` times its output.
@@ -168,9 +168,9 @@ fn a_wrong_or_incomplete_witness_is_refused_with_the_reason_and_leaves_no_file()
     let client = &node.client;
     add_wide(client, folder.path(), 1, &[]);
     let good = witness(9, 3);
-    let changed = |host: usize| {
+    let changed = |index: usize| {
         let mut body = good.clone();
-        body[host] ^= 0x80;
+        body[index] ^= 0x80;
         body
     };
     for (body, reason) in [

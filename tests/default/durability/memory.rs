@@ -3,7 +3,7 @@
 
 use crate::durability::support::lab::{JoinMode, Lab};
 use crate::durability::support::system::{page_bytes, read_at};
-use crate::durability::support::{Client, DevNode, hosts_of, poll_every, poll_until};
+use crate::durability::support::{Client, DevNode, poll_every, poll_until, positions_of};
 use getrandom::SysRng;
 use rand_core::{Rng as _, UnwrapErr};
 use serde_json::json;
@@ -71,16 +71,17 @@ impl Leaf {
             let mut bytes = vec![0; usize::try_from(end - from).unwrap()];
             let chunks = bytes.chunks_mut(1 << 20).zip((from..).step_by(1 << 20));
             chunks.for_each(|(chunk, at)| drop(read_at(&memory, chunk, at)));
-            let hosts = self.forms.iter().flat_map(|(name, form)| {
-                hosts_of(&form[..16], &bytes).into_iter().map(move |host| (name, host))
+            let locations = self.forms.iter().flat_map(|(name, form)| {
+                positions_of(&form[..16], &bytes).into_iter().map(move |location| (name, location))
             });
-            for (name, host) in hosts {
+            for (name, location) in locations {
                 let region = line.split_whitespace().nth(5).unwrap_or("memory");
-                let around = bytes[host.saturating_sub(48)..(host + 48).min(bytes.len())].iter();
+                let around =
+                    bytes[location.saturating_sub(48)..(location + 48).min(bytes.len())].iter();
                 let around: String = around
                     .map(|byte| if byte.is_ascii_graphic() { char::from(*byte) } else { '.' })
                     .collect();
-                found.push(format!("{name} in {region} at {:x}: {around}", from + host as u64));
+                found.push(format!("{name} in {region} at {:x}: {around}", from + location as u64));
             }
         }
         found

@@ -17,7 +17,7 @@ fn a_worker_stays_with_its_cluster_while_that_answers_and_returns_to_it() {
     let lab = Lab::new();
     let hosts = lab.hosts(3, "own");
     let (first, own) = hosts.split_at(1);
-    let start = |host| lab.coordinator(host, &JoinMode::Founds(&hosts));
+    let start = |index| lab.coordinator(index, &JoinMode::Founds(&hosts));
     let mut processes: Vec<_> = hosts.iter().map(start).collect();
     lab.has_three_voters(&hosts[0]);
     // These two know only the address that the other cluster takes.

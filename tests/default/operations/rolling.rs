@@ -98,10 +98,10 @@ fn the_documented_upgrade_restarts_all_and_leaves_a_healthy_cluster() {
     let (hosts, processes) = cluster(&lab);
     let mut processes: Vec<_> = processes.into_iter().map(Some).collect();
     let mut restarted = Vec::new();
-    let ended = run_documented_script(&lab, &hosts, "3m", |host| {
-        processes[host].take().unwrap().stop();
-        processes[host] = Some(lab.coordinator(&hosts[host], &JoinMode::Has));
-        restarted.push(host);
+    let ended = run_documented_script(&lab, &hosts, "3m", |index| {
+        processes[index].take().unwrap().stop();
+        processes[index] = Some(lab.coordinator(&hosts[index], &JoinMode::Has));
+        restarted.push(index);
     });
     said_with(0, &ended);
     restarted.sort_unstable();
@@ -117,11 +117,11 @@ fn the_documented_upgrade_ends_at_the_first_coordinator_that_does_not_stay_up() 
     let (hosts, processes) = cluster(&lab);
     let mut processes: Vec<_> = processes.into_iter().map(Some).collect();
     let mut restarted = 0;
-    let ended = run_documented_script(&lab, &hosts, "15s", |host| {
-        processes[host].take().unwrap().stop();
+    let ended = run_documented_script(&lab, &hosts, "15s", |index| {
+        processes[index].take().unwrap().stop();
         // The new release starts, joins its cluster, and dies soon after.
-        let process = lab.coordinator(&hosts[host], &JoinMode::Has);
-        lab.ready(&hosts[host]);
+        let process = lab.coordinator(&hosts[index], &JoinMode::Has);
+        lab.ready(&hosts[index]);
         std::thread::spawn(move || {
             std::thread::sleep(std::time::Duration::from_secs(1));
             process.kill();

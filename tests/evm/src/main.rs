@@ -13,7 +13,8 @@ use revm::state::{AccountInfo, Bytecode};
 use revm::{ExecuteCommitEvm, ExecuteEvm, MainBuilder};
 
 fn main() {
-    let rules: SpecId = std::env::args().nth(1).and_then(|name| name.parse().ok()).expect("the rules");
+    let rules: SpecId =
+        std::env::args().nth(1).and_then(|name| name.parse().ok()).expect("the rules");
     let mut evm = MainnetContext::new(CacheDB::<EmptyDB>::default(), rules).build_mainnet();
     let mut contract = Address::ZERO;
     for line in std::io::stdin().lines() {

@@ -123,13 +123,13 @@ fn reserve_block() -> Range<u16> {
 
 /// Where `part` begins in `bytes`. The suites are not optimised, so a loop of their own would take
 /// seconds for a database or the memory of a process.
-pub fn hosts_of(part: &[u8], bytes: &[u8]) -> Vec<usize> {
+pub fn positions_of(part: &[u8], bytes: &[u8]) -> Vec<usize> {
     memchr::memmem::find_iter(bytes, part).collect()
 }
 
 /// Whether `part` occurs in `bytes`.
 pub fn occurs_in(part: &[u8], bytes: &[u8]) -> bool {
-    !hosts_of(part, bytes).is_empty()
+    !positions_of(part, bytes).is_empty()
 }
 
 /// The value of the first metric on a `/metrics` page whose line starts with `series`.

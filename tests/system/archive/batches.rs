@@ -110,11 +110,11 @@ async fn what_an_earlier_cluster_completed_stays_whatever_a_restored_one_makes_o
     assert_eq!(claim.position, 2);
     let kept = store.task(TenantId::DEFAULT, done.id).await.unwrap().unwrap();
     assert_eq!(
-        (kept.task, kept.proof, kept.host.epoch),
+        (kept.task, kept.proof, kept.position.epoch),
         (done.clone(), proof_of(&done), old.epoch)
     );
     let second = store.task(TenantId::DEFAULT, completed(2).id).await.unwrap().unwrap();
-    assert_eq!((second.task.status(), second.host.epoch), (TaskStatus::Completed, new.epoch));
+    assert_eq!((second.task.status(), second.position.epoch), (TaskStatus::Completed, new.epoch));
     let attempts = format!("SELECT count(*) FROM attempts WHERE task_id = '{}'", done.id);
     assert_eq!(database.sql(&attempts), done.attempts.len().to_string());
 }

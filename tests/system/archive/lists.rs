@@ -3,7 +3,7 @@
 use crate::archive::support::{Database, ended, items};
 use proptest::prelude::*;
 use proptest::test_runner::{Config, TestRunner};
-use zkpnet_archive::{ArchiveHost, ArchiveStore};
+use zkpnet_archive::{ArchivePosition, ArchiveStore};
 use zkpnet_ledger::{CircuitId, Labels, Task, TaskFilter, TaskStatus, TenantId, Term, UnixMillis};
 
 const STATUSES: [TaskStatus; 3] =
@@ -14,7 +14,7 @@ const CIRCUITS: [&str; 3] = ["merkle-poseidon-4", "range-64", "addition"];
 type Choice = (u64, usize, usize, u64);
 
 /// The archive's content, in the order of lists.
-type Model = Vec<(ArchiveHost, Task)>;
+type Model = Vec<(ArchivePosition, Task)>;
 
 fn clusters() -> impl Strategy<Value = Vec<Vec<Choice>>> {
     let choice = (0_u64..2, 0..STATUSES.len(), 0..CIRCUITS.len(), 0_u64..3);
@@ -80,13 +80,13 @@ async fn archive(store: &ArchiveStore, clusters: &[Vec<Choice>]) -> Model {
             task.circuit = CircuitId::new(CIRCUITS[*circuit]).unwrap();
             task.created_at = UnixMillis(now);
             task.labels = labels_of(&task);
-            model.push((ArchiveHost { epoch: claim.epoch, sequence }, task.clone()));
+            model.push((ArchivePosition { epoch: claim.epoch, sequence }, task.clone()));
             tasks.push(task);
         }
         tasks.reverse();
         store.write_batch(&claim, 0, &items(0, &tasks)).await.unwrap();
     }
-    model.sort_by_key(|(host, _)| std::cmp::Reverse(*host));
+    model.sort_by_key(|(position, _)| std::cmp::Reverse(*position));
     model
 }
 
@@ -94,11 +94,11 @@ fn expected(
     model: &Model,
     tenant: TenantId,
     filter: &TaskFilter,
-    before: Option<ArchiveHost>,
+    before: Option<ArchivePosition>,
 ) -> Model {
-    let is_shown = |(host, task): &&(ArchiveHost, Task)| {
+    let is_shown = |(position, task): &&(ArchivePosition, Task)| {
         task.tenant == tenant
-            && before.is_none_or(|before| *host < before)
+            && before.is_none_or(|before| *position < before)
             && filter.status.is_none_or(|status| task.status() == status)
             && filter.circuit.as_ref().is_none_or(|circuit| task.circuit == *circuit)
             && filter.since.is_none_or(|since| task.created_at >= since)
@@ -117,9 +117,9 @@ fn every_list_and_every_page_of_it_is_that_of_a_model() {
         .run(&clusters(), |clusters| {
             let (_database, store) = runtime.block_on(Database::migrated());
             let model = runtime.block_on(archive(&store, &clusters));
-            let hosts =
-                (0_i64..5, 0_u64..70).prop_map(|(epoch, sequence)| ArchiveHost { epoch, sequence });
-            let question = (0_u64..3, filter(), proptest::option::of(hosts), 0_usize..25);
+            let positions = (0_i64..5, 0_u64..70)
+                .prop_map(|(epoch, sequence)| ArchivePosition { epoch, sequence });
+            let question = (0_u64..3, filter(), proptest::option::of(positions), 0_usize..25);
             TestRunner::new(config(60))
                 .run(&question, |(tenant, filter, before, limit)| {
                     let tenant = TenantId(tenant);
@@ -138,12 +138,12 @@ fn every_list_and_every_page_of_it_is_that_of_a_model() {
                                 .all(|archived| archived.task.labels == labels_of(&archived.task))
                         );
                         shown.extend(
-                            page.iter().map(|archived| (archived.host, archived.task.clone())),
+                            page.iter().map(|archived| (archived.position, archived.task.clone())),
                         );
                         if limit == 0 || page.len() < limit {
                             break;
                         }
-                        next = page.last().map(|archived| archived.host);
+                        next = page.last().map(|archived| archived.position);
                     }
                     let of_model = if limit == 0 { Vec::new() } else { of_model };
                     prop_assert_eq!(shown, of_model);

@@ -46,7 +46,7 @@ fn every_task_comes_back_as_it_was_but_for_its_keys() {
             for (task, proof) in &generated {
                 let index = ArchivePosition { epoch: claim.epoch, sequence: task.sequence };
                 let proof = proof.clone();
-                let expected = ArchivedTask { task: as_archived(task), proof, index };
+                let expected = ArchivedTask { task: as_archived(task), proof, position: index };
                 let found = runtime.block_on(store.task(task.tenant, task.id)).unwrap();
                 prop_assert_eq!(found, Some(expected));
                 let owner = runtime.block_on(store.owner_of(task.id)).unwrap();

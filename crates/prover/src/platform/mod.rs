@@ -1,4 +1,4 @@
-//! All that differs between targets: clocks, allocator, cache, tables, GPUs and built-in circuits.
+//! All that differs between targets: clocks, allocator, cache, budget, GPUs and built-in circuits.
 //!
 //! Files and the environment need nothing here. Without an operating system, the standard library
 //! fails to open any path, and finds no variable.
@@ -13,7 +13,7 @@ mod built_in;
 #[cfg(not(target_arch = "wasm32"))]
 mod gpu;
 #[cfg(not(target_arch = "wasm32"))]
-mod tables;
+mod key_budget;
 
 pub(crate) use self::built_in::{BuiltIn, BuiltInError};
 #[cfg(not(target_arch = "wasm32"))]
@@ -22,5 +22,5 @@ pub(crate) use self::target::*;
 #[cfg(not(target_arch = "wasm32"))]
 pub(crate) use self::{
     gpu::{Devices, Fallback, Offload},
-    tables::Tables,
+    key_budget::KeyBudget,
 };

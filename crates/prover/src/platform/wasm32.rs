@@ -24,9 +24,9 @@ pub(crate) const fn user_cache() -> Option<zkpnet_witness::CodeCache> {
 }
 
 /// There is no thread that could make tables.
-pub(crate) struct Tables;
+pub(crate) struct KeyBudget;
 
-impl Tables {
+impl KeyBudget {
     pub(crate) const fn new(_budget: u64) -> Self {
         Self
     }

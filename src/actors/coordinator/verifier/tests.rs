@@ -80,8 +80,8 @@ async fn proofs_that_wait_together_are_checked_together_and_each_gets_its_own_an
         other => panic!("{other:?}"),
     };
     assert_eq!(refused(2), "a proof on bls12-381 has 192 bytes, got 191");
-    assert_eq!(refused(4), "point a is not on the curve or not in the subgroup");
-    assert_eq!(refused(5), "expected 1 public inputs, got 2");
+    assert_eq!(refused(4), "point a of the proof is invalid");
+    assert_eq!(refused(5), "expected 1 public signals, got 2");
     // All proofs were checked together, so each has the same share.
     let shares: std::collections::BTreeSet<Duration> =
         responses.iter().flatten().map(|verdict| verdict.took).collect();

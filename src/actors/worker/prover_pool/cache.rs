@@ -52,18 +52,22 @@ impl Resident {
         Self { circuit, files, load: LoadTimes::default(), unpaid: Mutex::default() }
     }
 
+    fn tables(&self) -> Option<&dyn Tables> {
+        self.circuit.prover().map(|prover| prover.tables())
+    }
+
     pub(super) fn make_tables(&self, bytes_max: u64, pause: &dyn Fn()) {
-        if let Some(tables) = self.circuit.tables() {
+        if let Some(tables) = self.tables() {
             tables.make(Coverage::Gaining, bytes_max, pause);
         }
     }
 
     fn tables_bytes_for(&self, bytes_max: u64) -> u64 {
-        self.circuit.tables().map_or(0, |tables| tables.planned_bytes(Coverage::Gaining, bytes_max))
+        self.tables().map_or(0, |tables| tables.planned_bytes(Coverage::Gaining, bytes_max))
     }
 
     pub(super) fn tables_bytes(&self) -> u64 {
-        self.circuit.tables().map_or(0, Tables::bytes)
+        self.tables().map_or(0, Tables::bytes)
     }
 
     pub(super) fn owe_for_tables(&self, cpu_time: Duration) {
@@ -102,10 +106,7 @@ pub(super) struct Evicted {
 
 impl Drop for Evicted {
     fn drop(&mut self) {
-        self.tables_of
-            .iter()
-            .filter_map(|resident| resident.circuit.tables())
-            .for_each(Tables::clear);
+        self.tables_of.iter().filter_map(|resident| resident.tables()).for_each(Tables::clear);
     }
 }
 
@@ -514,7 +515,7 @@ mod tests {
             zkpnet_gpu::cards::Cards::none(),
         )
         .unwrap();
-        let planned = circuit.tables().unwrap().planned_bytes(Coverage::Gaining, u64::MAX);
+        let planned = circuit.prover().unwrap().tables().planned_bytes(Coverage::Gaining, u64::MAX);
         assert_eq!(planned, 0, "no proof has shown a gain");
         let inputs = std::fs::read(folder.join("circuit.wtns")).unwrap();
         let input = UserInput { constraints: key, generator: None, symbols: None, inputs };

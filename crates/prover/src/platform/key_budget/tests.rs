@@ -9,7 +9,7 @@ use zkpnet_circom::{Witness, Zkey};
 use zkpnet_groth16_core::{PointChecks, Stop, TestKeys};
 
 /// A key that has made one proof, and so knows which of its MSMs gain.
-fn used_key(tables: &Tables) -> Arc<Prover> {
+fn used_key(tables: &KeyBudget) -> Arc<Prover> {
     let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/fixtures/circom");
     let file = |name: &str| fixtures.join("bn128/age_check").join(name);
     let open = |name: &str| File::open(file(name)).unwrap();
@@ -23,11 +23,11 @@ fn used_key(tables: &Tables) -> Arc<Prover> {
     prover
 }
 
-fn with_budget(budget: u64) -> &'static Tables {
-    Box::leak(Box::new(Tables::new(budget)))
+fn with_budget(budget: u64) -> &'static KeyBudget {
+    Box::leak(Box::new(KeyBudget::new(budget)))
 }
 
-fn count_proofs(tables: &'static Tables, key: &Arc<Prover>, count: u64) {
+fn count_proofs(tables: &'static KeyBudget, key: &Arc<Prover>, count: u64) {
     (0..count).for_each(|_| drop(tables.begin_proof(key)));
 }
 

@@ -13,7 +13,7 @@ const TABLES_BYTES_MAX: u64 = 512 << 20;
 /// The rest of the machine's free memory is left to the caller.
 const FREE_ONE_IN: u64 = 4;
 
-pub(crate) struct Tables {
+pub(crate) struct KeyBudget {
     /// The most bytes of keys and tables together. Keys may exceed it, and then leave no room.
     budget: u64,
     state: Mutex<State>,
@@ -38,11 +38,11 @@ struct Key {
 
 /// A proof that runs.
 pub(crate) struct Running<'a> {
-    tables: &'static Tables,
+    budget: &'static KeyBudget,
     prover: &'a Arc<Prover>,
 }
 
-impl Tables {
+impl KeyBudget {
     pub(crate) fn new(budget: u64) -> Self {
         Self { budget, state: Mutex::default(), idle: Condvar::new() }
     }
@@ -72,7 +72,7 @@ impl Tables {
     pub(crate) fn begin_proof<'a>(&'static self, prover: &'a Arc<Prover>) -> Running<'a> {
         self.make_way_for(|| proof_bytes(prover));
         self.state().running_proofs += 1;
-        Running { tables: self, prover }
+        Running { budget: self, prover }
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -156,15 +156,15 @@ impl State {
 
 impl Drop for Running<'_> {
     fn drop(&mut self) {
-        let tables = self.tables;
-        let mut state = tables.state();
+        let budget = self.budget;
+        let mut state = budget.state();
         state.running_proofs -= 1;
-        tables.idle.notify_all();
+        budget.idle.notify_all();
         if state.count(self.prover) {
             let prover = Arc::clone(self.prover);
             let thread = std::thread::Builder::new().name("zkpnet-tables".to_owned());
             // Without the thread, proofs continue without tables.
-            state.is_making = thread.spawn(move || tables.make(&prover)).is_ok();
+            state.is_making = thread.spawn(move || budget.make(&prover)).is_ok();
         }
     }
 }
