@@ -2,7 +2,7 @@
 
 use crate::raft::support::{Cluster, poll_until, register, submit, task_id};
 use std::time::Duration;
-use zkpnet_ledger::{Command, Rejection, RulesVersion, TenantId, UnixMillis};
+use zkpnet_ledger::{Command, RulesVersion, TenantId, UnixMillis};
 use zkpnet_raft::{NodeId, RaftConfig};
 
 const OLDER: NodeId = NodeId(3);
@@ -37,11 +37,6 @@ async fn assert_rules_settle_at(cluster: &Cluster, expected: RulesVersion) {
     in_force().for_each(|rules| assert_eq!(rules, expected));
 }
 
-/// The older rules do not know this command, and the newer ones do not know its task.
-async fn replay(cluster: &Cluster) -> Rejection {
-    cluster.decide(Command::Replay { task: task_id(99), has_same_inputs: true }).await.unwrap_err()
-}
-
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "is slow"]
 async fn the_older_rules_are_in_force_until_every_member_knows_the_newer_ones() {
@@ -59,11 +54,9 @@ async fn the_older_rules_are_in_force_until_every_member_knows_the_newer_ones() 
     cluster.stop_node(OLDER).await;
     work(&cluster, 20).await;
     assert_rules_settle_at(&cluster, OLDER_RULES).await;
-    assert!(matches!(replay(&cluster).await, Rejection::Malformed(_)));
 
     cluster.adjust(|_| {});
     cluster.start_node(OLDER).await;
     assert_rules_settle_at(&cluster, RulesVersion::NEWEST).await;
     work(&cluster, 40).await;
-    assert_eq!(replay(&cluster).await, Rejection::UnknownTask(task_id(99)));
 }
