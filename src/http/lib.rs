@@ -53,6 +53,6 @@ pub use public_metrics::PublicMetrics;
 pub use request::{Received, RequestId, TRACEPARENT, next_chunk, receive, span_of, streamed_bytes};
 pub use server::{CLUSTER_HEADER, client_address, get, limits, post, root, serve, unknown_path};
 pub use state::Limits;
-pub use zkpnet_actors::runtime::{Precedence, QuotaOwner, Share, Shares};
+pub use zkpnet_actors::runtime::{QuotaOwner, Share, Shares, Throttle};
 pub use zkpnet_api::GpuDocument;
 pub use zkpnet_circom::parse_json;

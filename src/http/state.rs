@@ -17,7 +17,7 @@ use zkpnet_actors::coordinator::raft_node::RaftNodeHandle;
 use zkpnet_actors::coordinator::tasks::{Condition, TaskError, TasksHandle};
 use zkpnet_actors::coordinator::webhooks::WebhooksHandle;
 use zkpnet_actors::coordinator::worker_registry::WorkerRegistryHandle;
-use zkpnet_actors::runtime::{CpuPool, Precedence, Shares};
+use zkpnet_actors::runtime::{CpuPool, Shares, Throttle};
 use zkpnet_backup::BackupService;
 use zkpnet_base::reload::FileChecks;
 use zkpnet_base::telemetry::{Source, cores};
@@ -209,7 +209,7 @@ pub struct Limits {
     /// body. Their number bounds the memory of parsed bodies.
     pub(super) threads: CpuPool,
     pub(super) sent_keys: Arc<SentKeys>,
-    pub precedence: Precedence,
+    pub throttle: Throttle,
 }
 
 /// The default of `http.witness_bytes_max`.
@@ -253,7 +253,7 @@ impl Limits {
             changes: slots(CHANGES_MAX),
             threads: CpuPool::fair("requests", cores().min(THREADS_MAX), QUEUE),
             sent_keys: Arc::default(),
-            precedence: Precedence::default(),
+            throttle: Throttle::default(),
         }
     }
 

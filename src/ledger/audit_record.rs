@@ -128,20 +128,20 @@ pub struct KnownMember {
 
 /// The entries that share one limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Shelf {
-    /// All deleted tenants share the shelves of `None`.
+pub(super) struct Partition {
+    /// All deleted tenants share the partitions of `None`.
     pub(super) tenant: Option<TenantId>,
     pub(super) kind: ObjectKind,
     /// Whether the tenant itself has made the changes, and not an operator or the cluster.
     pub(super) is_own: bool,
 }
 
-pub(super) type Shelves = BTreeMap<Shelf, BTreeSet<u64>>;
+pub(super) type Partitions = BTreeMap<Partition, BTreeSet<u64>>;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct AuditRecord {
     /// By their numbers.
     pub(super) entries: BTreeMap<u64, Box<AuditEntry>>,
-    /// Derived from the entries. No shelf is empty.
-    pub(super) shelves: Shelves,
+    /// Derived from the entries. No partition is empty.
+    pub(super) partitions: Partitions,
 }

@@ -52,7 +52,7 @@ pub(super) struct Candidate<'a> {
     leases: u64,
     /// The expected times of the leases of this round.
     pub(super) placed_ms: Vec<u64>,
-    /// Whether its next free slot is kept for a quiet tenant's task.
+    /// Whether its next free slot is kept for an idle tenant's task.
     is_reserved: bool,
     /// The circuits on trial of which it has a lease.
     trials: Vec<&'a CircuitId>,
@@ -172,7 +172,7 @@ impl<'a> Candidates<'a> {
     }
 
     /// The tenants that may get a restricted worker in this round: one of theirs has room, or they
-    /// may be quiet.
+    /// may be idle.
     pub(super) fn clients(&self) -> BTreeSet<TenantId> {
         let ledger = self.ledger;
         let restricted = self.all.iter().filter(|candidate| candidate.side == Side::Restricted);

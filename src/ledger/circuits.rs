@@ -173,9 +173,9 @@ impl Ledger {
     }
 
     pub(super) fn keep_former(&mut self, circuit: Circuit, effects: &mut Effects) {
-        let position = circuit.position_of_former();
-        effects.touched.insert(RecordKey::FormerKey(position));
-        self.former_keys.insert(position, circuit);
+        let key_id = circuit.former_key_id();
+        effects.touched.insert(RecordKey::FormerKey(key_id));
+        self.former_keys.insert(key_id, circuit);
     }
 
     pub(super) fn put_in_force(&mut self, circuit: &Circuit, effects: &mut Effects) {

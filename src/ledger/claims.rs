@@ -1,4 +1,4 @@
-//! Gets the task of a quiet tenant the next free slot.
+//! Gets the task of an idle tenant the next free slot.
 //!
 //! Workers hold more leases than they prove at once, and start them in the order of their grants.
 //! A task that is first in the ledger's queue would still wait behind these. So it claims the
@@ -33,7 +33,7 @@ pub struct Recall {
     pub attempt: Attempt,
 }
 
-/// What to do for a quiet tenant's task. The numbers are places of candidates.
+/// What to do for an idle tenant's task. The numbers are places of candidates.
 pub(super) enum WorkerClaim {
     Lease(usize),
     /// The task stays in the queue, and the worker gets no other task. The next round decides
@@ -71,7 +71,7 @@ impl Ledger {
         self.index.usage.len() > 1 && self.rules.has_tenants()
     }
 
-    /// Chooses the worker for a quiet tenant's task. `best` is the one that any other task would
+    /// Chooses the worker for an idle tenant's task. `best` is the one that any other task would
     /// get. `None` if no worker can be claimed.
     pub(super) fn claim(
         &self,
@@ -109,7 +109,7 @@ impl Ledger {
         })
     }
 
-    /// The recalls for quiet tenants' tasks that workers hold already. Such a lease may have been
+    /// The recalls for idle tenants' tasks that workers hold already. Such a lease may have been
     /// granted together with its submission, without a claim.
     pub(super) fn recalls_for_held(&self, candidates: &Candidates, clock_ms: u64) -> Vec<Recall> {
         let recalls = |id: TaskId| {
@@ -119,15 +119,20 @@ impl Ledger {
             line.queued.retain(|(_, charge, _)| charge.order < own.order);
             Some(self.make_way(&line, own.used_before_ms).1)
         };
-        self.shares.quiet_leases().take(CLAIMS_MAX).filter_map(recalls).flatten().collect()
+        self.shares
+            .leases_of_idle_tenants()
+            .take(CLAIMS_MAX)
+            .filter_map(recalls)
+            .flatten()
+            .collect()
     }
 
-    /// Whether the lease of this task makes way for a quiet tenant that has used this much.
+    /// Whether the lease of this task makes way for an idle tenant that has used this much.
     pub(super) fn is_recallable(&self, id: TaskId, charge: &Charge, used_ms: u64) -> bool {
         charge.yields_to(used_ms) && self.put_back_in_a_row(id) < RECALLS_MAX
     }
 
-    /// How long a quiet tenant that has used this much waits in the line, and the recalls for that.
+    /// How long an idle tenant that has used this much waits in the line, and the recalls for that.
     fn make_way(&self, line: &Line, used_ms: u64) -> (u64, Vec<Recall>) {
         let is_recalled = |id, charge: &Charge| self.is_recallable(id, charge, used_ms);
         let wait_ms = line.wait_ms(|_, _| false);

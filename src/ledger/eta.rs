@@ -71,19 +71,19 @@ impl Ledger {
         Forecast { waiting_for, tasks_ahead, starts_in_ms, ends_in_ms }
     }
 
-    /// The leases that start before a pending task. A quiet tenant's task overtakes some.
+    /// The leases that start before a pending task. An idle tenant's task overtakes some.
     fn leases_before(
         &self,
         task: &Task,
         now: UnixMillis,
     ) -> impl Iterator<Item = (TaskId, &Lease)> {
-        let is_quiet = self.usage(task.tenant).running == 0
-            && task.sequence > self.shares.quiet_after(task.tenant);
+        let is_idle = self.usage(task.tenant).running == 0
+            && task.sequence > self.shares.idle_after_sequence(task.tenant);
         let side = self.only_restricted_for(task).map_or(Side::Shared, |_| Side::Restricted);
         let used_ms = self.shares.used_ms(task.tenant, side, self.share_clock_ms(now));
         let access = self.access(task.tenant);
         self.leases().filter(move |(id, lease)| {
-            let charge = is_quiet.then(|| self.shares.charge(*id)).flatten();
+            let charge = is_idle.then(|| self.shares.charge(*id)).flatten();
             access.admits(&lease.worker, &task.circuit)
                 && !charge.is_some_and(|charge| self.is_recallable(*id, charge, used_ms))
         })

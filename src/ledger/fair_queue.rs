@@ -45,7 +45,7 @@ const HEADS: usize = 0;
 #[derive(Default)]
 struct TenantQueue<'a> {
     used_ms: u64,
-    quiet_after: u64,
+    idle_after_sequence: u64,
     running: u64,
     running_max: u64,
     queues: Vec<Box<dyn Iterator<Item = QueueKey> + 'a>>,
@@ -57,8 +57,8 @@ impl<'a> TenantQueue<'a> {
         self.running < self.running_max
     }
 
-    const fn is_quiet_for(&self, sequence: u64) -> bool {
-        self.running == 0 && sequence > self.quiet_after
+    const fn is_idle_for(&self, sequence: u64) -> bool {
+        self.running == 0 && sequence > self.idle_after_sequence
     }
 
     fn add(&mut self, queue: impl Iterator<Item = QueueKey> + 'a) {
@@ -144,7 +144,7 @@ impl<'a> FairQueue<'a> {
         self.tenants.entry(id).or_insert_with(|| {
             let mut tenant = TenantQueue {
                 used_ms: ledger.shares.used_ms(id, side, clock_ms),
-                quiet_after: ledger.shares.quiet_after(id),
+                idle_after_sequence: ledger.shares.idle_after_sequence(id),
                 running: ledger.usage(id).running,
                 running_max: ledger.running_max(id),
                 ..TenantQueue::default()
@@ -181,17 +181,17 @@ impl<'a> FairQueue<'a> {
         self.tenants.get(&tenant).is_some_and(TenantQueue::may_run_more)
     }
 
-    /// Whether the task is one of a quiet tenant (see `Shares::quiet_after`).
-    pub(super) fn is_quiet(&self, task: &Task) -> bool {
-        self.tenants.get(&task.tenant).is_some_and(|tenant| tenant.is_quiet_for(task.sequence))
+    /// Whether the task is one of an idle tenant (see `Shares::idle_after_sequence`).
+    pub(super) fn is_from_idle_tenant(&self, task: &Task) -> bool {
+        self.tenants.get(&task.tenant).is_some_and(|tenant| tenant.is_idle_for(task.sequence))
     }
 
-    /// Whether the first task of some queue is one of a quiet tenant.
-    pub(super) fn has_quiet(&self) -> bool {
+    /// Whether the first task of some queue is one of an idle tenant.
+    pub(super) fn has_idle_tenant(&self) -> bool {
         // The ledger's turns lack the tasks whose back-off has just ended.
-        self.side == Side::Shared && self.ledger.shares.turns.has_quiet()
+        self.side == Side::Shared && self.ledger.shares.turns.has_idle_tenant()
             || self.tenants.values().any(|tenant| {
-                tenant.heads.iter().any(|Reverse((key, _))| tenant.is_quiet_for(key.sequence))
+                tenant.heads.iter().any(|Reverse((key, _))| tenant.is_idle_for(key.sequence))
             })
     }
 

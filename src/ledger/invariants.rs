@@ -37,7 +37,7 @@ impl Ledger {
             || !self.history.fits(&self.tasks)
             || !self.blobs.fits()
             || !self.turns_fit()
-            || !self.shelves_fit()
+            || !self.partitions_are_consistent()
         {
             return Err(InvariantViolation::IndexDiffers);
         }

@@ -51,7 +51,7 @@ impl Ledger {
         // A new version may just have come with the wrong `.ptau`, which says nothing of its key.
         let is_refuted = report.remark.is_some() && matches!(change, KeyChange::Relabel(_));
         if is_refuted || &*key.key_origin == Circuit::DEV {
-            let is_same = |kept: &Circuit| kept.position_of_former() == key.position_of_former();
+            let is_same = |kept: &Circuit| kept.former_key_id() == key.former_key_id();
             self.lower_kept(&is_same, &key.key_origin, report.remark.as_deref(), effects);
         }
         self.record_check(key, report.clone(), effects);

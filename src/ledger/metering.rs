@@ -81,17 +81,18 @@ impl Ledger {
         shares
     }
 
-    /// The tenant's turn at the shared workers, and whether it is quiet.
+    /// The tenant's turn at the shared workers, and whether it is idle.
     fn turn_of(&self, tenant: TenantId) -> Option<(Turn, bool)> {
         let heads = self.index.heads.get(&tenant)?;
         let running = self.usage(tenant).running;
         let first = heads
             .first()
             .filter(|_| running < self.running_max(tenant) && !self.is_dedicated(tenant))?;
-        let quiet_after = self.shares.quiet_after(tenant);
-        let is_quiet = running == 0 && heads.iter().rev().any(|head| head.sequence > quiet_after);
+        let idle_after_sequence = self.shares.idle_after_sequence(tenant);
+        let is_idle =
+            running == 0 && heads.iter().rev().any(|head| head.sequence > idle_after_sequence);
         let used_ms = self.shares.used_ms(tenant, Side::Shared, self.shares.clock.0);
-        Some(((used_ms, *first, tenant), is_quiet))
+        Some(((used_ms, *first, tenant), is_idle))
     }
 
     /// Must follow every change of the tenant's open tasks, its account or its quota.
@@ -111,8 +112,8 @@ impl Ledger {
     pub(super) fn turns_fit(&self) -> bool {
         let turns = &self.shares.turns;
         let fits = |tenant: TenantId| match (turns.get(tenant), self.turn_of(tenant)) {
-            (Some((noted, was_quiet)), Some((turn, is_quiet))) => {
-                noted.0 <= turn.0 && noted.1 == turn.1 && was_quiet == is_quiet
+            (Some((noted, was_idle)), Some((turn, is_idle))) => {
+                noted.0 <= turn.0 && noted.1 == turn.1 && was_idle == is_idle
             }
             (noted, turn) => noted.is_none() && turn.is_none(),
         };

@@ -15,7 +15,7 @@ use std::collections::{BTreeSet, VecDeque};
 /// How many tasks [`Ledger::place`] may skip in one round because the workers with room have failed
 /// them before. The limit keeps a round short.
 const PASSED_OVER_MAX: usize = 256;
-/// Among how many further tenants a round looks for a quiet one when no worker has room. One that
+/// Among how many further tenants a round looks for an idle one when no worker has room. One that
 /// comes after so many others has no claim to go first.
 const RIVALS_MAX: usize = 16;
 /// How many tasks [`Ledger::ahead_of`] returns at most.
@@ -34,7 +34,7 @@ pub struct Placement {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Plan {
     pub placements: Vec<Placement>,
-    /// Leases that have not started, and that the task of a quiet tenant would have to wait for.
+    /// Leases that have not started, and that the task of an idle tenant would have to wait for.
     pub recalls: Vec<Recall>,
     /// How many tenants' queues were read. This is the measure of the round's cost.
     pub tenants_examined: usize,
@@ -121,7 +121,8 @@ impl Ledger {
         candidates.count_waiting(limit);
         let mut passed_over = VecDeque::new();
         let mut lateness = Lateness::new(self, now);
-        let mut claims_left = if self.has_rivals() && queue.has_quiet() { CLAIMS_MAX } else { 0 };
+        let mut claims_left =
+            if self.has_rivals() && queue.has_idle_tenant() { CLAIMS_MAX } else { 0 };
         while plan.placements.len() < limit {
             if !candidates.have_capacity() {
                 if claims_left == 0 || !candidates.may_be_claimed() {
@@ -139,7 +140,7 @@ impl Ledger {
                 continue;
             }
             let mut best = candidates.best(&task.circuit, Some(task));
-            if claims_left > 0 && queue.is_quiet(task) {
+            if claims_left > 0 && queue.is_from_idle_tenant(task) {
                 match self.claim(task, candidates, best, clock_ms) {
                     Some(WorkerClaim::Lease(position)) => best = Some(position),
                     Some(WorkerClaim::Reserve(position, recalls)) => {

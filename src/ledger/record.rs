@@ -48,7 +48,7 @@ impl Circuit {
 
     /// Where the ledger keeps the circuit after its key was replaced: the digest of the verifying
     /// key, with the tenant's number added. Two tenants can have the same key.
-    pub(super) fn position_of_former(&self) -> Digest {
+    pub(super) fn former_key_id(&self) -> Digest {
         Self::position_of(self.verifying_key, &self.id)
     }
 
@@ -531,7 +531,7 @@ impl Record {
             Self::Outbox(entry) => RecordKey::Outbox(entry.position),
             Self::Rules(_) => RecordKey::Rules,
             Self::Gaps(_) => RecordKey::Gaps,
-            Self::FormerKey(circuit) => RecordKey::FormerKey(circuit.position_of_former()),
+            Self::FormerKey(circuit) => RecordKey::FormerKey(circuit.former_key_id()),
             Self::UserCircuit(circuit) => RecordKey::UserCircuit(circuit.id.clone()),
             Self::Tenant(tenant) => RecordKey::Tenant(tenant.id),
             Self::ApiKey(key) => RecordKey::ApiKey(key.id),

@@ -187,7 +187,7 @@ impl Ledger {
             }
             Record::Gaps(gaps) => std::mem::replace(&mut self.gaps, gaps).is_empty(),
             Record::FormerKey(circuit) => {
-                self.former_keys.insert(circuit.position_of_former(), circuit).is_none()
+                self.former_keys.insert(circuit.former_key_id(), circuit).is_none()
             }
             Record::UserCircuit(circuit) => {
                 self.user_circuits.insert(circuit.id.clone(), *circuit).is_none()
@@ -243,7 +243,7 @@ impl Ledger {
         self.check_records()?;
         self.shares = self.shares_of_records();
         self.restore_paces();
-        self.rebuild_shelves();
+        self.rebuild_partitions();
         self.rebuild_turns();
         Ok(self)
     }

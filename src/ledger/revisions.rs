@@ -90,9 +90,9 @@ impl Ledger {
     /// Records that `replace-key` has withdrawn a key. No circuit of the tenant goes back to it.
     pub(super) fn note_withdrawal(&mut self, key: &Circuit, effects: &mut Effects) {
         let Some(current) = self.current_revision(&key.id) else { return };
-        let position = key.position_of_former();
-        self.withdrawn_keys.insert(position);
-        effects.touched.insert(RecordKey::WithdrawnKey(position));
+        let key_id = key.former_key_id();
+        self.withdrawn_keys.insert(key_id);
+        effects.touched.insert(RecordKey::WithdrawnKey(key_id));
         let next = Revision {
             number: current.number.saturating_add(1),
             previous: Some(current.version),
@@ -102,11 +102,7 @@ impl Ledger {
         };
         let state = RevisionState::Gone(key.label(), Gone::Withdrawn);
         self.put_revision(Revision { state, ..current }, effects);
-        self.give_up_kept(
-            &|kept| kept.key.position_of_former() == position,
-            Gone::Withdrawn,
-            effects,
-        );
+        self.give_up_kept(&|kept| kept.key.former_key_id() == key_id, Gone::Withdrawn, effects);
         self.begin_revision(next, effects);
     }
 
@@ -175,11 +171,7 @@ impl Ledger {
             Some("a history does not end with a current circuit")
         } else if !self.version_names.keys().all(has_version) {
             Some("a name belongs to no version")
-        } else if !self
-            .withdrawn_keys
-            .iter()
-            .all(|position| self.former_keys.contains_key(position))
-        {
+        } else if !self.withdrawn_keys.iter().all(|key_id| self.former_keys.contains_key(key_id)) {
             Some("a withdrawn key is no former key")
         } else if self.kept_versions().any(|kept| self.is_withdrawn(&kept.key)) {
             Some("a version with a withdrawn key is kept")
@@ -189,6 +181,6 @@ impl Ledger {
     }
 
     pub(super) fn is_withdrawn(&self, key: &Circuit) -> bool {
-        self.withdrawn_keys.contains(&key.position_of_former())
+        self.withdrawn_keys.contains(&key.former_key_id())
     }
 }

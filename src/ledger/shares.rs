@@ -36,8 +36,8 @@ pub(super) struct Shares {
     accounts: BTreeMap<(TenantId, Side), Account>,
     floors_ms: BTreeMap<Side, u64>,
     charges: BTreeMap<TaskId, Charge>,
-    /// The tasks of quiet tenants that workers hold and have not started.
-    quiet: BTreeSet<TaskId>,
+    /// The tasks of idle tenants that workers hold and have not started.
+    idle: BTreeSet<TaskId>,
     /// The attempts of open tasks that the leader has taken back. Their workers have not failed.
     recalled: BTreeSet<(TaskId, Attempt)>,
     /// How long the latest proof of each circuit took.
@@ -74,7 +74,7 @@ struct Account {
     starts_ms: u64,
     /// The sequence number of the ledger's latest task when the tenant's latest lease ended. Only
     /// the shared side has it.
-    quiet_after: u64,
+    idle_after_sequence: u64,
 }
 
 impl Account {
@@ -97,12 +97,12 @@ pub(super) struct Charge {
     expected_ms: u64,
     /// What the tenant had used before this lease.
     pub(super) used_before_ms: u64,
-    /// Whether the tenant was quiet, and had used no more than the floor.
+    /// Whether the tenant was idle, and had used no more than the floor.
     is_owed: bool,
 }
 
 impl Charge {
-    /// Whether the lease must make way for a quiet tenant that has used this much.
+    /// Whether the lease must make way for an idle tenant that has used this much.
     pub(super) const fn yields_to(&self, used_ms: u64) -> bool {
         self.started_ms.is_none() && !self.is_owed && self.used_before_ms > used_ms
     }
@@ -146,19 +146,19 @@ impl Shares {
         self.usual_ms(circuit).unwrap_or(UNKNOWN_MS)
     }
 
-    /// A tenant without leases is *quiet* for its tasks with a greater sequence number. They were
+    /// A tenant without leases is *idle* for its tasks with a greater sequence number. They were
     /// submitted after its latest lease had ended, so they are no part of a backlog.
-    pub(super) fn quiet_after(&self, tenant: TenantId) -> u64 {
+    pub(super) fn idle_after_sequence(&self, tenant: TenantId) -> u64 {
         let account = self.accounts.get(&(tenant, Side::Shared));
-        account.map_or(0, |account| account.quiet_after).max(self.began_after)
+        account.map_or(0, |account| account.idle_after_sequence).max(self.began_after)
     }
 
     pub(super) fn charge(&self, task: TaskId) -> Option<&Charge> {
         self.charges.get(&task)
     }
 
-    pub(super) fn quiet_leases(&self) -> impl Iterator<Item = TaskId> {
-        self.quiet.iter().copied()
+    pub(super) fn leases_of_idle_tenants(&self) -> impl Iterator<Item = TaskId> {
+        self.idle.iter().copied()
     }
 
     pub(super) fn was_recalled(&self, task: TaskId, attempt: Attempt) -> bool {
@@ -173,11 +173,11 @@ impl Shares {
     pub(super) fn grant(&mut self, task: &Task, lease: &Lease, side: Side, is_only: bool) {
         let used_ms = self.used_ms(task.tenant, side, self.clock.0);
         let floor_ms = self.floor_ms(side);
-        let is_quiet = is_only && task.sequence > self.quiet_after(task.tenant);
-        if is_quiet {
-            self.quiet.insert(task.id);
+        let is_idle = is_only && task.sequence > self.idle_after_sequence(task.tenant);
+        if is_idle {
+            self.idle.insert(task.id);
         }
-        self.hold(task, lease, side, is_quiet && used_ms <= floor_ms);
+        self.hold(task, lease, side, is_idle && used_ms <= floor_ms);
         self.accounts.entry((task.tenant, side)).or_default().ended_ms +=
             floor_ms.saturating_sub(used_ms);
         self.raise_floor(side, used_ms.saturating_sub(CREDIT_MS));
@@ -212,7 +212,7 @@ impl Shares {
             return;
         }
         charge.started_ms = Some(clock_ms);
-        self.quiet.remove(&task.id);
+        self.idle.remove(&task.id);
         let worker = self.workers.entry(charge.worker.clone()).or_default();
         let account = self.accounts.entry((task.tenant, charge.side)).or_default();
         account.ended_ms += worker.take_idle_ms(charge, clock_ms);
@@ -236,7 +236,8 @@ impl Shares {
             _ => None,
         };
         let worker = self.workers.entry(charge.worker.clone()).or_default();
-        self.accounts.entry((task.tenant, Side::Shared)).or_default().quiet_after = sequence;
+        self.accounts.entry((task.tenant, Side::Shared)).or_default().idle_after_sequence =
+            sequence;
         let account = self.accounts.entry((task.tenant, charge.side)).or_default();
         if let Some(started_ms) = charge.started_ms {
             // Proofs that take no measurable time must not be free.
@@ -252,7 +253,7 @@ impl Shares {
                 *usual_ms = took_ms;
             }
         } else {
-            self.quiet.remove(&task.id);
+            self.idle.remove(&task.id);
             account.held_ms -= charge.expected_ms;
             if !is_recalled {
                 // The report of the start may have been lost.

@@ -56,7 +56,7 @@ impl Ledger {
         let open_before = Some(self.meta.sequence.saturating_add(1));
         let deleted = DeletedTenant { id, name, deleted_at: self.meta.now, open_before };
         self.deleted_tenants.insert(id, deleted);
-        self.shelve_deleted_tenant(id, effects);
+        self.repartition_deleted_tenant(id, effects);
         self.update_turn(id);
         effects.touched.extend([RecordKey::Tenant(id), RecordKey::DeletedTenant(id)]);
         effects.events.push(Event::TenantDeleted(id));

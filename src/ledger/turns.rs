@@ -17,8 +17,8 @@ pub(super) struct Turns {
     /// real turn may be later, but never earlier.
     order: BTreeSet<Turn>,
     by_tenant: BTreeMap<TenantId, Turn>,
-    /// Those that are quiet for the first task of one of their queues.
-    quiet: BTreeSet<TenantId>,
+    /// Those that are idle for the first task of one of their queues.
+    idle: BTreeSet<TenantId>,
 }
 
 impl Turns {
@@ -26,24 +26,24 @@ impl Turns {
         self.order.iter()
     }
 
-    pub(super) fn has_quiet(&self) -> bool {
-        !self.quiet.is_empty()
+    pub(super) fn has_idle_tenant(&self) -> bool {
+        !self.idle.is_empty()
     }
 
-    /// The tenant's turn, and whether it is quiet.
+    /// The tenant's turn, and whether it is idle.
     pub(super) fn get(&self, tenant: TenantId) -> Option<(Turn, bool)> {
-        Some((*self.by_tenant.get(&tenant)?, self.quiet.contains(&tenant)))
+        Some((*self.by_tenant.get(&tenant)?, self.idle.contains(&tenant)))
     }
 
     pub(super) fn set(&mut self, tenant: TenantId, turn: Option<(Turn, bool)>) {
         if let Some(former) = self.by_tenant.remove(&tenant) {
             self.order.remove(&former);
-            self.quiet.remove(&tenant);
+            self.idle.remove(&tenant);
         }
-        if let Some((turn, is_quiet)) = turn {
+        if let Some((turn, is_idle)) = turn {
             self.order.insert(turn);
             self.by_tenant.insert(tenant, turn);
-            self.quiet.extend(is_quiet.then_some(tenant));
+            self.idle.extend(is_idle.then_some(tenant));
         }
     }
 }

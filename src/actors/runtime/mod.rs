@@ -10,19 +10,19 @@ mod cache;
 mod cores;
 mod cpu_pool;
 mod loops;
-mod precedence;
 mod queues;
 mod shares;
 mod supervisor;
+mod throttle;
 mod wiping;
 
 pub use cache::{Cache, Usage};
 pub use cores::{StopOnDrop, on_idle_thread, on_own_threads};
 pub use cpu_pool::{CpuPool, JobError};
 pub use loops::Loops;
-pub use precedence::{Ahead, Precedence, Turn};
 pub use shares::{NoShare, QuotaOwner, Share, Shares};
 pub use supervisor::{GivenUp, Supervised, Supervisor, SupervisorHandle, Thread};
+pub use throttle::{Ahead, Throttle, Turn};
 pub use wiping::wipe_soon;
 
 use actix::{Actor, Addr, Context, Handler, Message};

@@ -15,7 +15,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 use zkpnet_base::client::{BodySource, ExchangeError};
 use zkpnet_http::{
-    Limits, PROVE_PATH, Precedence, Problem, ProblemCode, QuotaOwner, next_chunk, streamed_bytes,
+    Limits, PROVE_PATH, Problem, ProblemCode, QuotaOwner, Throttle, next_chunk, streamed_bytes,
 };
 
 /// The size of the request's body, if that is a witness that is too large to be read at once.
@@ -28,7 +28,7 @@ struct Passing {
     payload: web::Payload,
     bytes_left: u64,
     silence_max: Duration,
-    precedence: Precedence,
+    throttle: Throttle,
     quota_owner: QuotaOwner,
 }
 
@@ -36,7 +36,7 @@ impl BodySource for Passing {
     type Error = Problem;
 
     async fn next_chunk(&mut self) -> Result<Bytes, Problem> {
-        self.precedence.pace(self.quota_owner, u64::MAX).await;
+        self.throttle.pace(self.quota_owner, u64::MAX).await;
         let chunk = next_chunk(&mut self.payload, Instant::now() + self.silence_max).await?;
         self.bytes_left = self.bytes_left.saturating_sub(chunk.len() as u64);
         Ok(chunk)
@@ -58,7 +58,7 @@ pub(super) async fn forward(
         payload,
         bytes_left: bytes,
         silence_max: state.request_timeout,
-        precedence: limits.precedence.clone(),
+        throttle: limits.throttle.clone(),
         quota_owner: quota_owner_of(outgoing),
     };
     let result = tokio::select! {

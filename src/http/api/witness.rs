@@ -110,7 +110,7 @@ impl WitnessSource for Body<'_> {
     type Error = Problem;
 
     async fn read(&mut self, bytes: usize) -> Result<Zeroizing<Vec<u8>>, Problem> {
-        self.limits.precedence.pace(QuotaOwner::Tenant(self.caller.tenant), u64::MAX).await;
+        self.limits.throttle.pace(QuotaOwner::Tenant(self.caller.tenant), u64::MAX).await;
         // The time is for the whole chunk, so that a trickle cannot hold a place.
         let deadline = Instant::now() + self.limits.request_timeout;
         let mut chunk = Zeroizing::new(Vec::with_capacity(bytes));

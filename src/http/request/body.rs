@@ -67,7 +67,7 @@ impl Received {
     /// Waits for a turn to compute with this body. A large one has its turn already.
     pub async fn await_turn(&mut self, limits: &Limits, quota_owner: QuotaOwner) {
         if self.turn.is_none() {
-            self.turn = limits.precedence.turn_to_compute(quota_owner).await;
+            self.turn = limits.throttle.turn_to_compute(quota_owner).await;
         }
     }
 
@@ -142,7 +142,7 @@ async fn decompressed(
     let content = offload(limits, quota_owner, work).await?;
     // A large content makes its party busy, as a large body does. A refused one may be large.
     let bytes = content.as_ref().map_or(bytes_max, |content| content.bytes.len());
-    limits.precedence.note(quota_owner, bytes as u64);
+    limits.throttle.note(quota_owner, bytes as u64);
     content
 }
 
@@ -291,7 +291,7 @@ pub async fn receive(
     let mut received = reading.await.unwrap_or_else(|_| {
         Err(Problem::new(ProblemCode::RequestTimeout, "the body did not come in time"))
     })?;
-    received.turn = limits.precedence.turn(quota_owner, received.bytes.len() as u64).await;
+    received.turn = limits.throttle.turn(quota_owner, received.bytes.len() as u64).await;
     recheck(request)?;
     Ok(received)
 }
@@ -318,7 +318,7 @@ async fn receive_chunks(
             return Err(too_large(limits));
         }
         received.append(&chunk)?;
-        limits.precedence.pace(quota_owner, announced.max(received.bytes.len() as u64)).await;
+        limits.throttle.pace(quota_owner, announced.max(received.bytes.len() as u64)).await;
     }
     Ok(received)
 }

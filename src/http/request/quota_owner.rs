@@ -56,7 +56,7 @@ pub(crate) async fn take_slots(
             || route.ends_with("/delete"));
     let change = is_change.then(|| limits.changes.take(quota_owner)).transpose().map_err(busy)?;
     let shares = [Some(limits.requests.take(quota_owner).map_err(busy)?), change];
-    let ahead = limits.precedence.start(quota_owner, body_bytes).await;
+    let ahead = limits.throttle.start(quota_owner, body_bytes).await;
     Ok(Slots { _shares: shares, _ahead: ahead })
 }
 
@@ -70,13 +70,13 @@ pub(crate) fn note_response(response: &ServiceResponse, route: &str) {
         return;
     };
     if let BodySize::Sized(bytes) = response.response().body().size() {
-        limits.precedence.note(quota_owner, bytes);
+        limits.throttle.note(quota_owner, bytes);
     }
     if matches!(quota_owner, QuotaOwner::Client(_))
         && response.status().is_success()
         && matches!(rule(request.method().as_str(), route), Some(Permission::Role(_)))
     {
-        limits.precedence.accept(quota_owner);
+        limits.throttle.accept(quota_owner);
     }
 }
 

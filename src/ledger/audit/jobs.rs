@@ -1,6 +1,6 @@
 //! The deletion of a job takes many log entries, and leaves one entry with its label and count.
 
-use super::shelves::AuditFilter;
+use super::partitions::AuditFilter;
 use crate::audit_record::{AuditEntry, AuditValue, Author, FieldChange};
 use crate::outcome::{Effects, Event};
 use crate::record::RecordKey;

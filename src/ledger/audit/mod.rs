@@ -2,14 +2,15 @@
 //!
 //! [`Command::Audited`] wraps an administrative command. The ledger describes the command's
 //! `subject` before and after it, and stores the difference in the same log entry. So a refused
-//! command leaves no entry, and neither does one that changes nothing. `shelves` bounds the record.
+//! command leaves no entry, and neither does one that changes nothing. `partitions` bounds the
+//! record.
 
 mod jobs;
 mod objects;
-mod shelves;
+mod partitions;
 mod subject;
 
-pub use shelves::AuditFilter;
+pub use partitions::AuditFilter;
 
 use crate::audit_record::{
     AuditAction, AuditEntry, AuditedObject, Author, FieldChange, KnownMember,

@@ -1,10 +1,10 @@
-//! The account of worker time, and the recalls for quiet tenants. Whole histories are in
+//! The account of worker time, and the recalls for idle tenants. Whole histories are in
 //! `tests/default/sim`.
 
 use super::*;
 
 const BUSY: TenantId = TenantId(1);
-const QUIET: TenantId = TenantId(2);
+const IDLE: TenantId = TenantId(2);
 const MINUTE_MS: u64 = 60_000;
 
 fn other() -> WorkerId {
@@ -14,7 +14,7 @@ fn other() -> WorkerId {
 /// A world with one worker and three tenants.
 fn with_tenants(capacity: u32) -> World {
     let mut world = World::with_worker(capacity);
-    for name in ["busy", "quiet", "third"] {
+    for name in ["busy", "idle", "third"] {
         world.add_tenant(name, Quota::default());
     }
     world
@@ -88,7 +88,7 @@ fn a_lease_counts_with_the_usual_time_until_it_runs_longer_or_ends() {
 #[test]
 fn loading_counts_and_waiting_behind_a_proof_does_not() {
     let mut world = with_tenants(2);
-    let [loaded, behind, _] = [BUSY, QUIET, BUSY].map(|tenant| world.submit_as(tenant));
+    let [loaded, behind, _] = [BUSY, IDLE, BUSY].map(|tenant| world.submit_as(tenant));
     world.grant(loaded);
     world.grant(behind);
     world.now(500);
@@ -98,7 +98,7 @@ fn loading_counts_and_waiting_behind_a_proof_does_not() {
     start(&mut world, behind);
     world.now(30);
     world.complete(behind);
-    assert_eq!([BUSY, QUIET].map(|tenant| used(&world, tenant)), [530, 30]);
+    assert_eq!([BUSY, IDLE].map(|tenant| used(&world, tenant)), [530, 30]);
 }
 
 #[test]
@@ -112,54 +112,54 @@ fn no_tenant_pays_for_a_jump_of_the_clock() {
 #[test]
 fn time_for_which_no_task_has_waited_is_no_debt() {
     let mut world = with_tenants(9);
-    let alone = world.submit_as(QUIET);
+    let alone = world.submit_as(IDLE);
     prove(&mut world, alone, 5 * MINUTE_MS);
     let flood = [(); 3].map(|()| world.submit_as(BUSY));
-    let again = world.submit_as(QUIET);
+    let again = world.submit_as(IDLE);
     assert_eq!(plan(&world, 9).0, [flood[0], again, flood[1], flood[2]]);
 }
 
 #[test]
 fn a_restored_ledger_counts_the_current_leases() {
     let (mut world, [_, _, waiting]) = full_worker(2);
-    let quiet = world.submit_as(QUIET);
+    let idle = world.submit_as(IDLE);
     world.register(other(), 1, 1, 2);
     world.ledger = world.restored().unwrap();
-    assert_eq!(plan(&world, 2).0, [quiet, waiting]);
+    assert_eq!(plan(&world, 2).0, [idle, waiting]);
 }
 
 #[test]
-fn the_leases_that_wait_in_a_worker_make_way_for_a_quiet_tenant() {
+fn the_leases_that_wait_in_a_worker_make_way_for_an_idle_tenant() {
     let (mut world, [_, second, third, _]) = full_worker(3);
     // No worker proves the circuit of this task. That must not matter to the others.
     let stuck = Circuit { id: CircuitId::new("stuck").unwrap(), ..circuit() };
     world.done(Command::RegisterCircuit(Box::new(stuck.clone())));
     world.submit_with(|new| (new.tenant, new.circuit) = (TenantId(3), stuck.id.clone()));
     assert_eq!(plan(&world, 1), (vec![], vec![]));
-    let quiet = world.submit_as(QUIET);
+    let idle = world.submit_as(IDLE);
     assert_eq!(plan(&world, 1), (vec![], vec![second, third]));
-    let forecast = world.ledger.forecast(world.task(quiet), world.now, None, 1, &[]);
+    let forecast = world.ledger.forecast(world.task(idle), world.now, None, 1, &[]);
     assert_eq!((forecast.tasks_ahead, forecast.starts_in_ms), (Some(0), Some(34)));
     recall(&mut world, second);
     recall(&mut world, third);
     assert_eq!(plan(&world, 1), (vec![], vec![]), "the slot is reserved");
     world.now(MINUTE_MS - 500);
-    assert_eq!(plan(&world, 1), (vec![quiet, second], vec![]));
+    assert_eq!(plan(&world, 1), (vec![idle, second], vec![]));
 }
 
 #[test]
-fn a_quiet_tenants_task_takes_a_slot_that_is_free_sooner_than_expected() {
+fn an_idle_tenants_task_takes_a_slot_that_is_free_sooner_than_expected() {
     let (mut world, [_, held, early, _]) = full_worker(2);
     world.register(other(), 1, 1, 1);
     world.now(5_000);
     world.done(world.grant_command(early, other(), 1));
     start(&mut world, early);
-    let quiet = world.submit_as(QUIET);
+    let idle = world.submit_as(IDLE);
     assert_eq!(plan(&world, 1), (vec![], vec![held]));
     recall(&mut world, held);
     world.cancel(early);
     let placed = world.ledger.place(&fleet(&world, 1), world.now, 1).remove(0);
-    assert_eq!((placed.task, placed.worker), (quiet, other()));
+    assert_eq!((placed.task, placed.worker), (idle, other()));
 }
 
 #[test]
@@ -167,8 +167,8 @@ fn leases_make_way_for_one_that_was_granted_with_its_submission() {
     let (mut world, [_, second, third]) = full_worker(3);
     world.cancel(third);
     assert!(world.ledger.has_vacancy(&fleet(&world, 1), world.now));
-    let quiet = world.submit_as(QUIET);
-    world.grant(quiet);
+    let idle = world.submit_as(IDLE);
+    world.grant(idle);
     assert_eq!(plan(&world, 1), (vec![], vec![second]));
     recall(&mut world, second);
     world.grant(second);
@@ -178,7 +178,7 @@ fn leases_make_way_for_one_that_was_granted_with_its_submission() {
 #[test]
 fn leases_that_wait_for_memory_make_way_and_those_that_load_do_not() {
     let (mut world, [_, second, third]) = full_worker(3);
-    world.submit_as(QUIET);
+    world.submit_as(IDLE);
     assert_eq!(plan(&world, 3).1, [], "their starts may be on the way");
     world.now(1_000);
     assert_eq!(plan(&world, 3).1, [second, third]);
@@ -192,9 +192,9 @@ fn a_task_is_recalled_twice_at_most_and_its_worker_has_not_failed_it() {
     world.now(5_000);
     world.done(world.grant_command(busy, other(), 1));
     for expected in [vec![held], vec![held], vec![]] {
-        let quiet = world.submit_as(QUIET);
+        let idle = world.submit_as(IDLE);
         assert_eq!(plan(&world, 1).1, expected);
-        world.cancel(quiet);
+        world.cancel(idle);
         if !expected.is_empty() {
             recall(&mut world, held);
             world.live(1_000);
@@ -210,7 +210,7 @@ fn a_task_is_recalled_twice_at_most_and_its_worker_has_not_failed_it() {
 #[test]
 fn tenants_with_a_backlog_recall_nothing() {
     let mut world = with_tenants(2);
-    let [first, _] = [(); 2].map(|()| world.submit_as(QUIET));
+    let [first, _] = [(); 2].map(|()| world.submit_as(IDLE));
     let [long, running, held] = [(); 3].map(|()| world.submit_as(BUSY));
     prove(&mut world, first, 10);
     prove(&mut world, long, MINUTE_MS);

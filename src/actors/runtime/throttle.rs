@@ -35,7 +35,7 @@ const ACCEPTED_MAX: usize = 16_384;
 
 /// Clones share their state.
 #[derive(Clone, Debug, Default)]
-pub struct Precedence(Arc<Shared>);
+pub struct Throttle(Arc<Shared>);
 
 #[derive(Debug, Default)]
 struct Shared {
@@ -75,11 +75,11 @@ struct Busy {
 /// A request that has precedence. That ends on drop.
 #[derive(Debug)]
 pub struct Ahead {
-    of: Precedence,
+    of: Throttle,
     key: Key,
 }
 
-impl Precedence {
+impl Throttle {
     /// Starts a request whose body has so many bytes. A busy party's request may wait here.
     pub async fn start(&self, quota_owner: QuotaOwner, bytes: u64) -> Option<Ahead> {
         self.note(quota_owner, bytes);

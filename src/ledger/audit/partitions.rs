@@ -1,9 +1,9 @@
 //! Keeps the audit record bounded, and finds its entries.
 //!
-//! A new entry displaces only the oldest one of its own shelf. So no tenant displaces an entry of
-//! another or of an operator, and deleted tasks do not displace the change of a key.
+//! A new entry displaces only the oldest one of its own partition. So no tenant displaces an entry
+//! of another or of an operator, and deleted tasks do not displace the change of a key.
 
-use crate::audit_record::{AuditEntry, AuditRecord, ObjectKind, Shelf, Shelves};
+use crate::audit_record::{AuditEntry, AuditRecord, ObjectKind, Partition, Partitions};
 use crate::ids::{TenantId, TenantName, UnixMillis};
 use crate::outcome::Effects;
 use crate::record::RecordKey;
@@ -12,12 +12,12 @@ use crate::state::Ledger;
 impl AuditEntry {
     /// The most entries of one tenant about one kind of object.
     pub const KEPT_MAX: usize = 1_000;
-    /// With this many entries in all, a shelf grows only up to [`Self::KEPT_MIN`].
+    /// With this many entries in all, a partition grows only up to [`Self::KEPT_MIN`].
     pub const CROWDED: usize = 50_000;
     pub const KEPT_MIN: usize = 50;
 }
 
-impl Shelf {
+impl Partition {
     fn all_of(tenant: TenantId) -> impl Iterator<Item = Self> {
         let both =
             move |kind| [true, false].map(|is_own| Self { tenant: Some(tenant), kind, is_own });
@@ -31,8 +31,8 @@ impl AuditRecord {
         self.entries.last_key_value().map_or(0, |(number, _)| *number).saturating_add(1)
     }
 
-    fn trim(&mut self, shelf: Shelf, kept: usize, effects: &mut Effects) {
-        let Some(numbers) = self.shelves.get_mut(&shelf) else { return };
+    fn trim(&mut self, partition: Partition, kept: usize, effects: &mut Effects) {
+        let Some(numbers) = self.partitions.get_mut(&partition) else { return };
         while numbers.len() > kept
             && let Some(oldest) = numbers.pop_first()
         {
@@ -78,14 +78,15 @@ impl Ledger {
         before: u64,
         limit: usize,
     ) -> Vec<&AuditEntry> {
-        let AuditRecord { entries, shelves } = &self.audit;
+        let AuditRecord { entries, partitions } = &self.audit;
         let is_wanted = |entry: &&AuditEntry| filter.admits(entry);
         let Some(tenant) = filter.tenant else {
             let all = entries.range(..before).rev().map(|(_, entry)| &**entry);
             return all.filter(is_wanted).take(limit).collect();
         };
         let mut found: Vec<&AuditEntry> = Vec::new();
-        for numbers in Shelf::all_of(tenant).filter_map(|shelf| shelves.get(&shelf)) {
+        for numbers in Partition::all_of(tenant).filter_map(|partition| partitions.get(&partition))
+        {
             let own = numbers.range(..before).rev().filter_map(|number| entries.get(number));
             found.extend(own.map(|entry| &**entry).filter(is_wanted).take(limit));
         }
@@ -94,15 +95,15 @@ impl Ledger {
         found
     }
 
-    fn shelf_of(&self, entry: &AuditEntry) -> Shelf {
+    fn partition_of(&self, entry: &AuditEntry) -> Partition {
         let tenant = Some(entry.object.tenant).filter(|tenant| !self.is_deleted(*tenant));
         let is_own = entry.author.is_some() && !entry.is_from_outside();
-        Shelf { tenant, kind: entry.object.kind, is_own }
+        Partition { tenant, kind: entry.object.kind, is_own }
     }
 
     pub(super) fn add_audit_entry(&mut self, entry: AuditEntry, effects: &mut Effects) {
-        let shelf = self.shelf_of(&entry);
-        let numbers = self.audit.shelves.entry(shelf).or_default();
+        let partition = self.partition_of(&entry);
+        let numbers = self.audit.partitions.entry(partition).or_default();
         let kept = match self.audit.entries.len() < AuditEntry::CROWDED {
             true => AuditEntry::KEPT_MAX,
             false => numbers.len().max(AuditEntry::KEPT_MIN),
@@ -110,34 +111,34 @@ impl Ledger {
         numbers.insert(entry.number);
         effects.touched.insert(RecordKey::Audit(entry.number));
         self.audit.entries.insert(entry.number, Box::new(entry));
-        self.audit.trim(shelf, kept, effects);
+        self.audit.trim(partition, kept, effects);
     }
 
     /// Operators can still read the entries of a deleted tenant, until those of later deleted
     /// tenants displace them.
-    pub(crate) fn shelve_deleted_tenant(&mut self, tenant: TenantId, effects: &mut Effects) {
-        for own in Shelf::all_of(tenant) {
-            let Some(numbers) = self.audit.shelves.remove(&own) else { continue };
-            let shared = Shelf { tenant: None, ..own };
-            self.audit.shelves.entry(shared).or_default().extend(numbers);
+    pub(crate) fn repartition_deleted_tenant(&mut self, tenant: TenantId, effects: &mut Effects) {
+        for own in Partition::all_of(tenant) {
+            let Some(numbers) = self.audit.partitions.remove(&own) else { continue };
+            let shared = Partition { tenant: None, ..own };
+            self.audit.partitions.entry(shared).or_default().extend(numbers);
             self.audit.trim(shared, AuditEntry::KEPT_MAX, effects);
         }
     }
 
-    fn shelves_of_records(&self) -> Shelves {
-        let mut shelves = Shelves::new();
+    fn partitions_of_records(&self) -> Partitions {
+        let mut partitions = Partitions::new();
         for entry in self.audit.entries.values() {
-            shelves.entry(self.shelf_of(entry)).or_default().insert(entry.number);
+            partitions.entry(self.partition_of(entry)).or_default().insert(entry.number);
         }
-        shelves
+        partitions
     }
 
-    pub(crate) fn rebuild_shelves(&mut self) {
-        self.audit.shelves = self.shelves_of_records();
+    pub(crate) fn rebuild_partitions(&mut self) {
+        self.audit.partitions = self.partitions_of_records();
     }
 
-    pub(crate) fn shelves_fit(&self) -> bool {
-        self.audit.shelves == self.shelves_of_records()
-            && self.audit.shelves.values().all(|numbers| numbers.len() <= AuditEntry::KEPT_MAX)
+    pub(crate) fn partitions_are_consistent(&self) -> bool {
+        self.audit.partitions == self.partitions_of_records()
+            && self.audit.partitions.values().all(|numbers| numbers.len() <= AuditEntry::KEPT_MAX)
     }
 }

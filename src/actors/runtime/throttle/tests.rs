@@ -1,4 +1,4 @@
-//! Tests of `actors::runtime::precedence`.
+//! Tests of `actors::runtime::throttle`.
 
 use super::*;
 use futures_util::FutureExt as _;
@@ -75,28 +75,28 @@ fn a_busy_tenant_keeps_a_third_of_the_time_while_quiet_requests_never_cease() {
 
 #[test]
 fn a_credential_delays_nobody_until_it_is_accepted() {
-    let precedence = Precedence::default();
+    let throttle = Throttle::default();
     let client = QuotaOwner::Client(7);
     let now = Instant::now();
-    *precedence.0.state.lock() = flooded(now);
+    *throttle.0.state.lock() = flooded(now);
     for is_accepted in [false, true] {
-        let mut state = precedence.0.state.lock();
+        let mut state = throttle.0.state.lock();
         assert_eq!(state.start(client, now).is_some(), is_accepted);
         assert_eq!(state.pause(BUSY, now).is_some(), is_accepted);
         assert_eq!(state.line(BUSY, now).is_some(), is_accepted);
         drop(state);
-        precedence.accept(client);
+        throttle.accept(client);
     }
 }
 
 #[tokio::test]
 async fn a_large_body_goes_on_when_the_quiet_request_ends_and_a_small_one_does_not_pause() {
-    let precedence = Precedence::default();
+    let throttle = Throttle::default();
     // A request from the future keeps its precedence however slowly this test runs.
-    let key = precedence.0.state.lock().start(QUIET, Instant::now() + Duration::from_secs(3_600));
-    let quiet = key.map(|key| Ahead { of: precedence.clone(), key });
-    assert!(precedence.pace(BUSY, QUIET_BYTES_MAX).now_or_never().is_some());
-    let mut large = pin!(precedence.pace(BUSY, LARGE));
+    let key = throttle.0.state.lock().start(QUIET, Instant::now() + Duration::from_secs(3_600));
+    let quiet = key.map(|key| Ahead { of: throttle.clone(), key });
+    assert!(throttle.pace(BUSY, QUIET_BYTES_MAX).now_or_never().is_some());
+    let mut large = pin!(throttle.pace(BUSY, LARGE));
     assert!(large.as_mut().now_or_never().is_none());
     drop(quiet);
     assert!(large.now_or_never().is_some());
@@ -104,30 +104,30 @@ async fn a_large_body_goes_on_when_the_quiet_request_ends_and_a_small_one_does_n
 
 #[tokio::test]
 async fn large_bodies_take_turns_only_beside_another_tenant() {
-    let precedence = Precedence::default();
-    drop(precedence.start(BUSY, LARGE).await);
-    assert!(matches!(precedence.turn(BUSY, LARGE).now_or_never(), Some(None)));
-    drop(precedence.start(QUIET, 0).await);
-    let first = precedence.turn(BUSY, LARGE).await;
-    let mut second = pin!(precedence.turn(BUSY, LARGE));
+    let throttle = Throttle::default();
+    drop(throttle.start(BUSY, LARGE).await);
+    assert!(matches!(throttle.turn(BUSY, LARGE).now_or_never(), Some(None)));
+    drop(throttle.start(QUIET, 0).await);
+    let first = throttle.turn(BUSY, LARGE).await;
+    let mut second = pin!(throttle.turn(BUSY, LARGE));
     // Timers fire only while this test awaits something.
     assert!(first.is_some() && second.as_mut().now_or_never().is_none());
-    assert!(matches!(precedence.turn(BUSY, QUIET_BYTES_MAX).now_or_never(), Some(None)));
-    assert!(matches!(precedence.turn(QUIET, LARGE).now_or_never(), Some(Some(_))));
+    assert!(matches!(throttle.turn(BUSY, QUIET_BYTES_MAX).now_or_never(), Some(None)));
+    assert!(matches!(throttle.turn(QUIET, LARGE).now_or_never(), Some(Some(_))));
     drop(first);
     let second = second.now_or_never().flatten();
     assert!(second.is_some());
-    assert!(precedence.turn(BUSY, LARGE).await.is_some(), "a turn lapses");
+    assert!(throttle.turn(BUSY, LARGE).await.is_some(), "a turn lapses");
 }
 
 #[tokio::test]
 async fn only_a_busy_tenant_takes_turns_to_compute() {
-    let precedence = Precedence::default();
-    drop(precedence.start(BUSY, LARGE).await);
-    drop(precedence.start(QUIET, 0).await);
-    assert!(matches!(precedence.turn_to_compute(QUIET).now_or_never(), Some(None)));
-    let first = precedence.turn(BUSY, LARGE).await;
-    assert!(first.is_some() && precedence.turn_to_compute(BUSY).now_or_never().is_none());
+    let throttle = Throttle::default();
+    drop(throttle.start(BUSY, LARGE).await);
+    drop(throttle.start(QUIET, 0).await);
+    assert!(matches!(throttle.turn_to_compute(QUIET).now_or_never(), Some(None)));
+    let first = throttle.turn(BUSY, LARGE).await;
+    assert!(first.is_some() && throttle.turn_to_compute(BUSY).now_or_never().is_none());
     drop(first);
-    assert!(precedence.turn_to_compute(BUSY).await.is_some());
+    assert!(throttle.turn_to_compute(BUSY).await.is_some());
 }
