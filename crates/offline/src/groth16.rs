@@ -75,6 +75,8 @@ fn load(
     if let Some(wasm) = wasm {
         loader = loader.wasm(wasm);
     }
+    #[cfg(test)]
+    let loader = tests::with_card(loader);
     console.step("loading the circuit", |_| loader.load().map(ManuallyDrop::new)).map_err(
         |refused| {
             let file = wasm.filter(|_| refused.file == "wasm").unwrap_or(zkey);
@@ -132,4 +134,51 @@ pub(super) fn refusal(args: &VerifyArgs) -> anyhow::Result<Option<String>> {
     let checked =
         key.verify(&read_json(&args.public)?.to_string(), &read_json(&args.proof)?.to_string());
     Ok(checked.err().map(|error| in_words(&error.into())))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::cell::RefCell;
+    use std::ffi::OsString;
+    use zkpnet_test_gpu::Interpreter;
+
+    thread_local! {
+        static CARD: RefCell<Interpreter> = RefCell::default();
+    }
+
+    pub(super) fn with_card(loader: Loader) -> Loader {
+        loader.generator_cache(false).cards(CARD.with_borrow(Interpreter::cards))
+    }
+
+    #[test]
+    #[ignore = "is slow"]
+    fn a_second_back_end_proves_for_the_commands_and_a_wrong_witness_gets_no_proof() {
+        let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/fixtures/circom");
+        let cases: [(&str, &str, &[&str], ExitStatus); 3] = [
+            ("bn128", "prove", &["circuit.zkey", "bad.wtns"], ExitStatus::No),
+            ("bls12381", "prove", &["circuit.zkey", "circuit.wtns"], ExitStatus::Done),
+            ("bn128", "fullprove", &["input.json", "own.wasm", "circuit.zkey"], ExitStatus::Done),
+        ];
+        for (curve, command, inputs, expected) in cases {
+            let folder = tempfile::tempdir().unwrap();
+            let [proof, public] =
+                ["proof.json", "public.json"].map(|name| folder.path().join(name));
+            let run = |command: &str, inputs: &[&str], last: [&Path; 2]| {
+                let mut words = Vec::from(["zkpnet", "groth16", command].map(OsString::from));
+                let circuit = fixtures.join(curve).join("age_check");
+                words.extend(inputs.iter().map(|name| circuit.join(name).into()));
+                words.extend(last.map(OsString::from));
+                crate::program::run(words)
+            };
+            CARD.set(Interpreter::default());
+            assert_eq!(run(command, inputs, [&proof, &public]), expected);
+            // The self-test has the first upload.
+            assert_eq!(CARD.with_borrow(Interpreter::uploads), 2);
+            assert_eq!(proof.exists(), expected == ExitStatus::Done);
+            if proof.exists() {
+                assert_eq!(run("verify", &["verification_key.json"], [&public, &proof]), expected);
+            }
+        }
+    }
 }
