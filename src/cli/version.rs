@@ -1,7 +1,7 @@
 //! What `zkpnet --version` prints below the version. Reports of errors quote it.
 
 use std::sync::OnceLock;
-use zkpnet_groth16::Instructions;
+use zkpnet_prover::environment::instructions_name;
 
 /// The commit of a release and its date, such as `26ddf84 2026-12-20`. Other builds have none, so
 /// that no commit makes them compile this crate again.
@@ -9,7 +9,7 @@ const COMMIT: Option<&str> = option_env!("ZKPNET_COMMIT");
 
 pub(super) fn long() -> &'static str {
     static TEXT: OnceLock<String> = OnceLock::new();
-    TEXT.get_or_init(|| describe(COMMIT, Instructions::best_name()))
+    TEXT.get_or_init(|| describe(COMMIT, instructions_name()))
 }
 
 fn describe(commit: Option<&str>, instructions: &str) -> String {

@@ -135,7 +135,8 @@ pub(super) fn configure_prover(config: &Config) {
     for instructions in limit.limit_process_with_neon(config.arm.neon, &|| start.elapsed()) {
         tracing::warn!(instructions, "these give wrong results on this machine, and are not used");
     }
-    tracing::info!(instructions = Instructions::best_name(), "the prover's kernels are chosen");
+    let instructions = zkpnet_prover::environment::instructions_name();
+    tracing::info!(instructions, "the prover's kernels are chosen");
 }
 
 /// Makes the system use small memory pages for this process. The ledger and the log grow by some

@@ -28,8 +28,14 @@ use zkpnet_witness::{CodeCache, Limits};
 /// A circuit that is ready for proofs.
 pub struct LoadedCircuit {
     prover: AnyProver,
-    /// The circuit of the catalog whose code computes the witnesses.
-    native: Option<&'static CircuitSpec>,
+    native: Option<Native>,
+}
+
+/// A circuit of the catalog, whose code computes the witnesses.
+#[derive(Clone, Copy)]
+struct Native {
+    spec: &'static CircuitSpec,
+    verifying_key: Digest,
 }
 
 enum AnyProver {
@@ -95,7 +101,9 @@ impl LoadedCircuit {
     /// Loads a circuit of the catalog, whose key has bellman's format.
     pub fn from_catalog(key: &ProvingKey) -> Result<Self, PrepareError> {
         let circuit = Box::new(Circuit::from_prover(key.prover()?));
-        Ok(Self { prover: AnyProver::InProcess(circuit), native: Some(key.circuit()) })
+        let verifying_key = Digest::of(circuit.verifier().as_bytes());
+        let native = Some(Native { spec: key.circuit(), verifying_key });
+        Ok(Self { prover: AnyProver::InProcess(circuit), native })
     }
 
     const fn in_process(&self) -> Option<&Circuit> {
@@ -115,7 +123,7 @@ impl LoadedCircuit {
     /// The circuit as a metric's label. Users' circuits share one for each curve, because their
     /// number has no small bound.
     pub fn label(&self) -> &'static str {
-        match (self.native, self.calculator().description().curve) {
+        match (self.native.map(|native| native.spec), self.calculator().description().curve) {
             (Some(spec), _) => spec.name,
             (None, Curve::Bls12_381) => "user-circuit-bls12-381",
             (None, Curve::Bn254) => "user-circuit-bn254",
@@ -152,7 +160,7 @@ impl LoadedCircuit {
         programs: Programs<'_>,
         stop: &Stop,
     ) -> Result<Witness, AttemptError> {
-        if let Some((spec, circuit)) = self.native.zip(self.in_process()) {
+        if let Some((Native { spec, .. }, circuit)) = self.native.zip(self.in_process()) {
             return Ok(witness_of(AnyCircuit::with_input(spec, input)?, circuit.prover())?);
         }
         programs.witness(self.calculator(), large.unwrap_or_else(|| input_bytes(input)), stop)
@@ -210,13 +218,11 @@ impl LoadedCircuit {
     }
 
     fn for_task(&self, proof: &[u8], signals: &[[u8; 32]], times: PhaseTimes) -> TaskProof {
-        let native = self.native.and(self.in_process()).zip(ProofBytes::try_from(proof).ok());
-        let Some((circuit, proof)) = native else {
+        let Some((native, proof)) = self.native.zip(ProofBytes::try_from(proof).ok()) else {
             return TaskProof::WithSignals([proof, signals.as_flattened()].concat());
         };
-        let key = Digest::of(circuit.verifier().as_bytes());
         let inputs = signals.iter().map(|signal| Bytes32::new(reversed(*signal))).collect();
-        TaskProof::Checked(CheckedProof::new(proof, key, inputs, times.check))
+        TaskProof::Checked(CheckedProof::new(proof, native.verifying_key, inputs, times.check))
     }
 
     /// The defect [`Failpoint::UncheckedProof`].

@@ -109,3 +109,8 @@ pub fn instructions() -> Result<Instructions, String> {
         }
     }
 }
+
+/// The vector instructions that this process uses, for people.
+pub fn instructions_name() -> &'static str {
+    Instructions::best_name()
+}

@@ -149,7 +149,8 @@ fn course(task: &Task, now: UnixMillis) -> Html {
         }
         svg viewBox="0 0 1000 10" preserveAspectRatio="none" aria-hidden="true" {
             @for step in &timeline.steps {
-                @let (from, to) = (position(step.begin_ms), position(step.begin_ms + step.length_ms));
+                @let from = position(step.begin_ms);
+                @let to = position(step.begin_ms + step.length_ms);
                 rect.(step.part.class()) x=(from) width=(to - from) height="10" {}
             }
         }

@@ -174,7 +174,8 @@ impl TasksHandle {
             };
             let mut stores = Vec::new();
             for (position, input) in inputs.iter_mut().filter(|(_, input)| is_large(input)) {
-                let (position, task) = (*position, &all[*position]);
+                let position = *position;
+                let task = &all[position];
                 stores.push(async move {
                     let stored = self.replace_by_reference(task, &mut input.inputs).await;
                     stored.map(|blob| (task.id, blob)).map_err(BatchError::at(position))
