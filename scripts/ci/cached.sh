@@ -26,5 +26,9 @@ cd "$cache/checkout"
 # The server runs the compilers, so it must be in this namespace, and must yield to the tests.
 export SCCACHE_SERVER_UDS="$cache/sccache-$$" SCCACHE_IDLE_TIMEOUT=0 SCCACHE_DIR="${SCCACHE_DIR:-$cache/sccache}"
 nice -n 19 "$RUSTC_WRAPPER" --start-server > /dev/null
+# It has a session of its own. With autogroups, only the session's priority counts against others.
+for server in $(pgrep --ns $$ --nslist mnt --exact sccache); do
+    echo 19 2> /dev/null > "/proc/$server/autogroup" || true
+done
 trap '"$RUSTC_WRAPPER" --stop-server | grep -E "^Cache (hits|misses)  " || true; rm -f "$SCCACHE_SERVER_UDS"' EXIT
 "${@:2}"

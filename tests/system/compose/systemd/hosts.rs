@@ -8,6 +8,7 @@ use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use std::process::{Command, Output, Stdio};
 use std::sync::{MutexGuard, PoisonError};
+use std::time::Duration;
 use zkpnet_test_support::Bounded as _;
 use zkpnet_test_support::succeeded;
 
@@ -15,6 +16,8 @@ use zkpnet_test_support::succeeded;
 /// what an earlier run left behind when it was killed.
 const NAME: &str = "zkpnet-systemd-test";
 const IMAGE: &str = "zkp-ci/systemd";
+/// One script of the manual installs the package on all five machines.
+const SCRIPT_LIMIT: Duration = LIMIT.saturating_mul(3);
 
 /// systemd mounts its cgroups and the units' sandboxes, which Docker's AppArmor profile forbids.
 const FOR_SYSTEMD: [&str; 6] = [
@@ -38,13 +41,15 @@ impl Machine {
     /// Runs a script as root until a command fails, and returns its output. Panics if it fails.
     pub(super) fn run(&self, script: &str) -> String {
         let output = self.attempt(script);
-        assert!(output.status.success(), "on {}: {}\n{script}", self.name, said(&output));
+        let status = output.status;
+        assert!(status.success(), "on {}, {status}: {}\n{script}", self.name, said(&output));
         String::from_utf8_lossy(&output.stdout).trim().to_owned()
     }
 
     pub(super) fn attempt(&self, script: &str) -> Output {
-        let mut command = docker(&["exec", "--workdir=/work", &self.name]);
-        command.args(["bash", "-euo", "pipefail", "-c", script]).bounded_output().unwrap()
+        let mut command = docker_within(SCRIPT_LIMIT, &["exec", "--workdir=/work", &self.name]);
+        command.args(["bash", "-euo", "pipefail", "-c", script]);
+        command.output_within(SCRIPT_LIMIT + LIMIT).unwrap()
     }
 
     pub(super) fn reboot(&self) {
@@ -153,8 +158,12 @@ impl Drop for Deployment {
 
 /// Docker's client, with a time limit.
 fn docker(arguments: &[&str]) -> Command {
+    docker_within(LIMIT, arguments)
+}
+
+fn docker_within(limit: Duration, arguments: &[&str]) -> Command {
     let mut command = Command::new("timeout");
-    command.args(["--kill-after=10", &LIMIT.as_secs().to_string(), "docker"]);
+    command.args(["--verbose", "--kill-after=10", &limit.as_secs().to_string(), "docker"]);
     command.args(arguments).stdin(Stdio::null());
     command
 }
