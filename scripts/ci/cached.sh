@@ -23,12 +23,10 @@ mount --bind . "$cache/checkout"
 mount --bind target/cached "$cache/checkout/target"
 cd "$cache/checkout"
 
-# The server runs the compilers, so it must be in this namespace, and must yield to the tests.
+# The server runs the compilers, so it must be in this namespace. `nice` makes them yield to the tests,
+# except with the kernel's autogroups, where the server's session gets an equal share. That is left
+# so, because tests that submit as fast as they can would otherwise delay all builds to the end.
 export SCCACHE_SERVER_UDS="$cache/sccache-$$" SCCACHE_IDLE_TIMEOUT=0 SCCACHE_DIR="${SCCACHE_DIR:-$cache/sccache}"
 nice -n 19 "$RUSTC_WRAPPER" --start-server > /dev/null
-# It has a session of its own. With autogroups, only the session's priority counts against others.
-for server in $(pgrep --ns $$ --nslist mnt --exact sccache); do
-    echo 19 2> /dev/null > "/proc/$server/autogroup" || true
-done
 trap '"$RUSTC_WRAPPER" --stop-server | grep -E "^Cache (hits|misses)  " || true; rm -f "$SCCACHE_SERVER_UDS"' EXIT
 "${@:2}"
